@@ -82,6 +82,7 @@ TESTS_BY_PATH += \
   user/servers/fs/snapshots/%=units,sim,storage,paging,backup,releases \
   user/servers/fs/files/%=units,sim,storage,paging,parallel-io,parallel-io-2,releases \
   lib/paxos/%,lib/hashring/%,user/servers/fs/%,user/bin/fs/%,user/ports/sqlite3/%=units,sim,storage,paging,releases \
+  user/servers/nfs/%,tools/patches/libnfs/%=units,site \
   user/lib/pager/%=units,storage,paging,images \
   user/lib/vfs/%,user/lib/layout/%=test,programs,storage,images \
   user/lib/mounts/%,user/servers/names/paths/net.c,user/bin/fs/mount.c=units,site \

@@ -1,6 +1,6 @@
-/* path_oracle DIRECTORY SEED CALLS: makes seeded calls on paths in a new directory, and prints each with its result.
- * Every file system must print what Linux prints. DIRECTORY is absolute. The calls begin DEPTH levels below it, for the
- * sake of "..". */
+/* path_oracle DIRECTORY SEED CALLS [nfs]: makes seeded calls on paths in a new directory, and prints each with its
+ * result. Every file system must print what Linux prints. DIRECTORY is absolute. The calls begin DEPTH levels below it,
+ * for the sake of "..". With `nfs` it leaves out the calls that Linux refuses on NFS version 3. */
 #define _GNU_SOURCE
 #include <err.h>
 #include <errno.h>
@@ -171,8 +171,8 @@ int main(int argc, char **argv)
                                              "symlink", "readlink",  "unlink", "rmdir",  "link",
                                              "rename",  "noreplace", "chmod",  "xattr",  "tmpfile"};
     umask(022);
-    if (argc != 4)
-        errx(2, "usage: path_oracle DIRECTORY SEED CALLS");
+    if (argc != 4 && argc != 5)
+        errx(2, "usage: path_oracle DIRECTORY SEED CALLS [nfs]");
     if (mkdir(argv[1], 0755) || chdir(argv[1]))
         err(2, "%s", argv[1]);
     for (int i = 0; i < DEPTH; i++)
@@ -184,6 +184,8 @@ int main(int argc, char **argv)
         held[i] = open(".", O_RDONLY);
     for (long left = strtol(argv[3], NULL, 10); left > 0; left--) {
         const enum call call = below(KINDS);
+        if (argc == 5 && (call == RENAME_TO_FREE || call == XATTR || call == TMPFILE))
+            continue;
         printf("%s", names[call]);
         const int result = call_any(call);
         printf(" %s\n", result < 0 ? name_of(errno) : "ok");

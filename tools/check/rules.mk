@@ -12,7 +12,7 @@ format: setup-test
 
 # clang-tidy reads generated and third-party headers.
 lint-needs: $(IDL_STAMP) $(NEWLIB_STAMP) $(MUSL_TREE).stamp $(SQLITE).stamp $(ACCESS_NEEDS) $(FUZZ)/codecs.h $(HOST_NEEDS_msggen) \
-  $(LWIP).stamp $(patsubst %,$(THIRD)/%/src.stamp,c-ares libdeflate lz4 xxhash zlib)
+  $(LWIP).stamp $(patsubst %,$(THIRD)/%/src.stamp,c-ares libdeflate libnfs lz4 xxhash zlib)
 # It takes each file's flags from what `make -n` prints for this target.
 lint-commands: build test-needs
 

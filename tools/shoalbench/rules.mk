@@ -173,5 +173,11 @@ BENCH_TARGETS += bench-archives
 bench-archives: setup-bench build $(SIZE_FILES) $(BUILD)/release-0.5.stamp
 	@PYTHONPATH=tools $(PYTHON) -m shoalbench.archives
 
+# make bench-nfs: the NFS client beside Linux's. It needs root, for the server's network namespace.
+BENCH_TARGETS += bench-nfs
+.PHONY: bench-nfs
+bench-nfs: setup-test setup-bench build
+	@PYTHONPATH=tools:tests/system/support:tests/system/site $(PYTHON) -m shoalbench.nfs
+
 bench-age: $(SIZE_FILES)
 bench-jobs: $(SIZE_FILES) $(BUILD)/release-0.5.stamp

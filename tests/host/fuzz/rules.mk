@@ -90,6 +90,11 @@ $(FUZZ)/musl/%.o: $(MUSL_TREE).stamp tests/host/fuzz/musl_zone.h
 	@$(COMPILE) -O1 $(UNOPTIMISED) -g -w -fno-pie -fwrapv -fsanitize=address,fuzzer-no-link -include tests/host/fuzz/musl_zone.h \
 	  -iquote $(MUSL_TREE)/internal -c $(MUSL_TREE)/time/$*.c -o $@
 $(FUZZ_PARTS): FUZZ_LIBRARIES := -Wl,--gc-sections
+# tests/host/nfs builds libnfs.
+FUZZ_NFS_OBJECTS := $(patsubst %,$(FUZZ)/obj/%.o,tests/host/fuzz/fuzz_nfs $(NFS)/client/messages)
+$(FUZZ_NFS_OBJECTS): FUZZ_CFLAGS += $(NFS_INCLUDE)
+$(FUZZ_NFS_OBJECTS): | $(THIRD)/libnfs/src.stamp
+$(FUZZ)/fuzz_nfs: $(FUZZ_NFS_OBJECTS) $(HOST_OUT)/nfs/libnfs/libnfs.a
 # tests/host/net builds the network server.
 $(FUZZ)/obj/tests/host/fuzz/fuzz_net.o: FUZZ_CFLAGS += $(NET_HOST_FLAGS)
 $(FUZZ)/fuzz_net: $$(NET_HOST).a
@@ -98,7 +103,7 @@ $(FUZZ_PROGRAMS): $(FUZZ)/fuzz_%: $(FUZZ)/obj/tests/host/fuzz/fuzz_%.o $(FUZZ)/l
 	@$(CLANG) -no-pie -fsanitize=fuzzer,address,undefined $(call host_linker,$(FUZZ_LIBRARIES)) \
 	  $(filter %.o,$^) $(filter %.a,$^) -lz $(FUZZ_LIBRARIES) -o $@
 -include $(filter $(FUZZ)/obj/%,$(FUZZ_OBJECTS:.o=.d)) $(FUZZ_FS_OBJECTS:.o=.d) $(FUZZ_HTTP_OBJECTS:.o=.d) $(FUZZ_SFTP_OBJECTS:.o=.d) \
-  $(FUZZ_PART_OBJECTS:.o=.d) $(FUZZ_NAMES:%=$(FUZZ)/obj/tests/host/fuzz/fuzz_%.d)
+  $(FUZZ_PART_OBJECTS:.o=.d) $(FUZZ_NFS_OBJECTS:.o=.d) $(FUZZ_NAMES:%=$(FUZZ)/obj/tests/host/fuzz/fuzz_%.d)
 .SECONDARY: $(FUZZ_NAMES:%=$(FUZZ)/obj/tests/host/fuzz/fuzz_%.o)
 
 ifeq ($(AREA),)

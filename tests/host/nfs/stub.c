@@ -1,0 +1,434 @@
+/* A server for rpcbind, MOUNT, NFS and NLM, with the faults of struct stub. It has no cache of replies. */
+#include <arpa/inet.h>
+#include <base/compare.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "world.h"
+
+#define WRITE_BYTES (32u << 10)
+
+struct stub stub;
+static uint32_t user; /* of the present call */
+
+static void touch(struct stub_file *f)
+{
+    static uint32_t time;
+    f->attributes.mtime = f->attributes.ctime = (nfstime3){++time, 0};
+}
+
+struct stub_file *stub_find(const char *name)
+{
+    for (struct stub_file *f = stub.files; f < stub.files + FILES; f++)
+        if (!strcmp(f->name, name))
+            return f;
+    return NULL;
+}
+
+static void make_durable(struct stub_file *f)
+{
+    memcpy(f->durable, f->bytes, f->durable_size = f->attributes.size);
+}
+
+static void resize(struct stub_file *f, uint64_t size)
+{
+    CHECK(size <= FILE_BYTES);
+    if (size > f->attributes.size)
+        memset(f->bytes + f->attributes.size, 0, size - f->attributes.size);
+    f->attributes.size = size;
+}
+
+struct stub_file *stub_put(const char *name, const char *text, uint32_t mode)
+{
+    static uint64_t last_id;
+    struct stub_file *f = stub_find(name);
+    if (!f) {
+        CHECK((f = stub_find("")));
+        snprintf(f->name, sizeof f->name, "%s", name);
+        f->attributes = (fattr3){.type = NF3REG, .nlink = 1, .uid = 1001, .gid = 100, .fileid = ++last_id};
+        touch(stub.files);
+    }
+    f->attributes.mode = mode;
+    memcpy(f->bytes, text, f->attributes.size = strlen(text));
+    make_durable(f);
+    touch(f);
+    return f;
+}
+
+void stub_start(void)
+{
+    for (struct stub_file *f = stub.files; f < stub.files + FILES; f++)
+        *f = (struct stub_file){.bytes = malloc(FILE_BYTES), .durable = malloc(FILE_BYTES)};
+    stub_put("/", "", 0777)->attributes.type = NF3DIR;
+}
+
+void stub_restart(void)
+{
+    stub.boots++;
+    memset(stub.locks, 0, sizeof stub.locks);
+    for (struct stub_file *f = stub.files; f < stub.files + FILES; f++)
+        memcpy(f->bytes, f->durable, f->attributes.size = f->durable_size);
+}
+
+/* ---- NFS ---- */
+
+static nfs_fh3 handle_for(struct stub_file *f)
+{
+    return (nfs_fh3){{sizeof f->attributes.fileid, (char *)&f->attributes.fileid}};
+}
+
+static struct stub_file *file_for(const nfs_fh3 *handle)
+{
+    for (struct stub_file *f = stub.files; f < stub.files + FILES; f++)
+        if (f->name[0] && handle->data.data_len == 8 && !memcmp(handle->data.data_val, &f->attributes.fileid, 8))
+            return f;
+    return NULL;
+}
+
+static post_op_attr after(const struct stub_file *f)
+{
+    return (post_op_attr){!stub.hides_attributes, {f->attributes}};
+}
+
+static wcc_data change(struct stub_file *f, fattr3 before)
+{
+    touch(f);
+    return (wcc_data){{TRUE, {{before.size, before.mtime, before.ctime}}}, after(f)};
+}
+
+static uint32_t transfer(uint32_t asked)
+{
+    return stub.transfer_max ? (uint32_t)smaller(asked, 1 + below(stub.transfer_max)) : asked;
+}
+
+static uint32_t access_to(const struct stub_file *f)
+{
+    const uint32_t mode = f->attributes.mode >> (user == f->attributes.uid ? 6 : 0);
+    return (mode & 4 ? ACCESS3_READ : 0) | (mode & 2 ? ACCESS3_MODIFY | ACCESS3_EXTEND : 0) |
+           (mode & 1 ? ACCESS3_LOOKUP | ACCESS3_EXECUTE : 0);
+}
+
+#define SERVE(NAME) static nfsstat3 serve_##NAME(struct stub_file *f, NAME##3args * in, NAME##3resok * out)
+
+SERVE(GETATTR)
+{
+    out->obj_attributes = f->attributes;
+    return NFS3_OK;
+}
+
+SERVE(FSINFO)
+{
+    out->rtmax = out->wtmax = WRITE_BYTES;
+    out->maxfilesize = FILE_BYTES;
+    return NFS3_OK;
+}
+
+SERVE(SETATTR)
+{
+    const fattr3 before = f->attributes;
+    if (in->new_attributes.mode.set_it)
+        f->attributes.mode = in->new_attributes.mode.set_mode3_u.mode;
+    if (in->new_attributes.size.set_it)
+        resize(f, in->new_attributes.size.set_size3_u.size);
+    make_durable(f);
+    out->obj_wcc = change(f, before);
+    return NFS3_OK;
+}
+
+SERVE(LOOKUP)
+{
+    struct stub_file *found = stub_find(in->what.name);
+    if (!(access_to(f) & ACCESS3_LOOKUP))
+        return NFS3ERR_ACCES;
+    if (found)
+        *out = (LOOKUP3resok){handle_for(found), after(found), after(f)};
+    return found ? NFS3_OK : NFS3ERR_NOENT;
+}
+
+SERVE(ACCESS)
+{
+    *out = (ACCESS3resok){after(f), in->access & access_to(f)};
+    return NFS3_OK;
+}
+
+SERVE(READ)
+{
+    const uint64_t offset = smaller(in->offset, f->attributes.size);
+    const uint32_t count = (uint32_t)smaller(transfer(in->count), f->attributes.size - offset);
+    *out = (READ3resok){after(f), count, offset + count == f->attributes.size, {count, f->bytes + offset}};
+    return NFS3_OK;
+}
+
+SERVE(WRITE)
+{
+    const fattr3 before = f->attributes;
+    const uint32_t count = transfer(in->count);
+    CHECK(in->count == in->data.data_len && in->count <= WRITE_BYTES);
+    if (in->offset + count > FILE_BYTES)
+        return NFS3ERR_FBIG;
+    resize(f, larger(before.size, in->offset + count));
+    memcpy(f->bytes + in->offset, in->data.data_val, count);
+    if (in->stable == FILE_SYNC) {
+        memset(f->durable + f->durable_size, 0, larger(f->durable_size, in->offset) - f->durable_size);
+        memcpy(f->durable + in->offset, in->data.data_val, count);
+        f->durable_size = larger(f->durable_size, in->offset + count);
+    }
+    *out = (WRITE3resok){change(f, before), count, in->stable, {0}};
+    memcpy(out->verf, &stub.boots, sizeof out->verf);
+    return NFS3_OK;
+}
+
+SERVE(COMMIT)
+{
+    make_durable(f);
+    out->file_wcc = (wcc_data){{TRUE, {{f->attributes.size, f->attributes.mtime, f->attributes.ctime}}}, after(f)};
+    memcpy(out->verf, &stub.boots, sizeof out->verf);
+    return NFS3_OK;
+}
+
+SERVE(CREATE)
+{
+    const fattr3 before = f->attributes;
+    const bool is_exclusive = in->how.mode == EXCLUSIVE;
+    struct stub_file *made = stub_find(in->where.name);
+    if (made && !(is_exclusive && !memcmp(made->verifier, in->how.createhow3_u.verf, sizeof made->verifier)))
+        return NFS3ERR_EXIST;
+    made = stub_put(in->where.name, "", is_exclusive ? 0 : in->how.createhow3_u.g_obj_attributes.mode.set_mode3_u.mode);
+    memcpy(made->verifier, in->how.createhow3_u.verf, sizeof made->verifier);
+    *out = (CREATE3resok){{TRUE, {handle_for(made)}}, after(made), change(f, before)};
+    return NFS3_OK;
+}
+
+SERVE(REMOVE)
+{
+    struct stub_file *found = stub_find(in->object.name);
+    if (!found)
+        return NFS3ERR_NOENT;
+    found->name[0] = 0;
+    out->dir_wcc = change(f, f->attributes);
+    return NFS3_OK;
+}
+
+SERVE(RENAME)
+{
+    struct stub_file *found = stub_find(in->from.name), *replaced = stub_find(in->to.name);
+    if (!found)
+        return NFS3ERR_NOENT;
+    if (replaced)
+        replaced->name[0] = 0;
+    snprintf(found->name, sizeof found->name, "%s", in->to.name);
+    out->fromdir_wcc = out->todir_wcc = change(f, f->attributes);
+    return NFS3_OK;
+}
+
+/* Two entries at a time. */
+SERVE(READDIRPLUS)
+{
+    static entryplus3 entries[2];
+    entryplus3 **link = &out->reply.entries, *e = entries;
+    uint64_t at = smaller(in->cookie, FILES) + 1;
+    for (; at < FILES && e < entries + 2; at++) {
+        struct stub_file *listed = &stub.files[at];
+        if (!listed->name[0])
+            continue;
+        *e = (entryplus3){listed->attributes.fileid,    listed->name, at, after(listed),
+                          {TRUE, {handle_for(listed)}}, NULL};
+        *link = e;
+        link = &e++->nextentry;
+    }
+    out->reply.eof = at >= FILES;
+    return NFS3_OK;
+}
+
+static void serve_nfs(uint32_t procedure, ZDR *in, ZDR *out)
+{
+    const nfsstat3 error = procedure == stub.procedure ? stub.error : NFS3_OK;
+    stub.error = error ? NFS3_OK : stub.error;
+    stub.calls[procedure]++;
+#define CASE(NAME)                                                                                                     \
+    case NFS3_##NAME: {                                                                                                \
+        NAME##3args arguments;                                                                                         \
+        NAME##3res result;                                                                                             \
+        memset(&arguments, 0, sizeof arguments);                                                                       \
+        memset(&result, 0, sizeof result);                                                                             \
+        CHECK(zdr_##NAME##3args(in, &arguments));                                                                      \
+        struct stub_file *f = file_for((nfs_fh3 *)&arguments);                                                         \
+        result.status = f ? error : NFS3ERR_STALE;                                                                     \
+        if (!result.status)                                                                                            \
+            result.status = serve_##NAME(f, &arguments, &(result.NAME##3res_u).resok);                                 \
+        CHECK(zdr_##NAME##3res(out, &result));                                                                         \
+        return;                                                                                                        \
+    }
+    switch (procedure) {
+        CASE(GETATTR);
+        CASE(FSINFO);
+        CASE(SETATTR);
+        CASE(LOOKUP);
+        CASE(ACCESS);
+        CASE(READ);
+        CASE(WRITE);
+        CASE(COMMIT);
+        CASE(CREATE);
+        CASE(REMOVE);
+        CASE(RENAME);
+        CASE(READDIRPLUS);
+    default:
+        CHECK(zdr_nfsstat3(out, &(nfsstat3){NFS3ERR_NOTSUPP}));
+    }
+}
+
+/* ---- NLM ---- */
+
+static const struct stub_lock *conflict(uint32_t id, bool is_exclusive)
+{
+    for (const struct stub_lock *l = stub.locks; l < stub.locks + LOCKS; l++)
+        if (l->id && l->id != id && (l->is_exclusive || is_exclusive))
+            return l;
+    return NULL;
+}
+
+static void set_lock(uint32_t id, struct stub_lock to)
+{
+    for (struct stub_lock *l = stub.locks; l < stub.locks + LOCKS; l++)
+        l->id = l->id == id ? 0 : l->id;
+    for (struct stub_lock *l = stub.locks; to.id; l++)
+        if (!l->id) {
+            *l = to;
+            return;
+        }
+}
+
+static void serve_locks(uint32_t procedure, ZDR *in, ZDR *out)
+{
+    NLM4_TESTres result = {.cookie.data = {0, ""}, .reply.status = NLM4_DENIED_GRACE_PERIOD};
+    NLM4_LOCKargs lock = {0};
+    NLM4_UNLOCKargs unlock = {0};
+    NLM4_TESTargs test = {0};
+    stub.lock_calls++;
+    if (procedure == NLM4_LOCK) {
+        CHECK(zdr_NLM4_LOCKargs(in, &lock));
+        if (stub.is_in_grace == (bool)lock.reclaim)
+            result.reply.status = conflict(lock.lock.svid, lock.exclusive) ? NLM4_DENIED : NLM4_GRANTED;
+        if (result.reply.status == NLM4_GRANTED)
+            set_lock(lock.lock.svid, (struct stub_lock){lock.lock.svid, lock.exclusive});
+    } else if (procedure == NLM4_UNLOCK) {
+        CHECK(zdr_NLM4_UNLOCKargs(in, &unlock));
+        set_lock(unlock.lock.svid, (struct stub_lock){0});
+        result.reply.status = NLM4_GRANTED;
+    } else if (procedure == NLM4_TEST && !stub.is_in_grace) {
+        CHECK(zdr_NLM4_TESTargs(in, &test));
+        const struct stub_lock *l = conflict(test.lock.svid, test.exclusive);
+        result.reply.status = l ? NLM4_DENIED : NLM4_GRANTED;
+        if (l)
+            result.reply.nlm4_testreply_u.lock.holder = (nlm4_holder){l->is_exclusive, l->id, "", 0, 0};
+    }
+    if (procedure == NLM4_TEST)
+        CHECK(zdr_NLM4_TESTres(out, &result));
+    else if (procedure)
+        CHECK(zdr_NLM4_LOCKres(out, &(NLM4_LOCKres){result.cookie, result.reply.status}));
+}
+
+/* ---- calls ---- */
+
+static void take_credential(const struct opaque_auth *credential)
+{
+    ZDR zdr;
+    uint32_t stamp, gid, count;
+    zdrmem_create(&zdr, credential->oa_base, credential->oa_length, ZDR_DECODE);
+    CHECK(zdr_u_int(&zdr, &stamp) && zdr_string(&zdr, &(char *){NULL}, 255) && zdr_u_int(&zdr, &user) &&
+          zdr_u_int(&zdr, &gid) && zdr_u_int(&zdr, &count) && count <= 16);
+    for (uint32_t i = 0; i < count; i++)
+        CHECK(zdr_u_int(&zdr, &stub.groups[i]));
+    zdr_destroy(&zdr);
+}
+
+static void serve_other(uint32_t program, ZDR *in, ZDR *out)
+{
+    pmap2_mapping wanted;
+    if (program == PMAP_PROGRAM) {
+        CHECK(zdr_pmap2_mapping(in, &wanted));
+        CHECK(zdr_u_int(out, &(uint32_t){wanted.prog == NLM_PROGRAM && stub.has_no_locks ? 0 : 2049}));
+        return;
+    }
+    mountres3 result = {stub.has_no_export ? MNT3ERR_ACCES : MNT3_OK,
+                        {{{8, (char *)&stub.files->attributes.fileid}, {1, &(int){AUTH_UNIX}}}}};
+    CHECK(zdr_mountres3(out, &result));
+}
+
+static bool restarts_at(bool *fault, const struct rpc_msg *call)
+{
+    if (!*fault || call->body.cbody.prog != NFS_PROGRAM || call->body.cbody.proc != stub.procedure)
+        return false;
+    *fault = false;
+    stub.xid = call->xid;
+    stub_restart();
+    return true;
+}
+
+/* Returns the length of the reply, or 0 if the server has restarted. */
+static uint32_t serve(char *record, uint32_t bytes, uint32_t reply[2 * WRITE_BYTES / 4])
+{
+    struct rpc_msg call = {0};
+    ZDR in, out;
+    zdrmem_create(&in, record, bytes, ZDR_DECODE);
+    zdrmem_create(&out, (char *)reply, 2 * WRITE_BYTES, ZDR_ENCODE);
+    CHECK(zdr_callmsg(NULL, &in, &call));
+    const struct call_body *body = &call.body.cbody;
+    take_credential(&body->cred);
+    stub.repeated_xids += call.xid == stub.xid;
+    if (restarts_at(&stub.restarts_before, &call))
+        return 0;
+    uint32_t head[] = {0, call.xid, REPLY, MSG_ACCEPTED, AUTH_NONE, 0, SUCCESS};
+    for (size_t i = 0; i < sizeof head / sizeof *head; i++)
+        CHECK(zdr_u_int(&out, &head[i]));
+    if (body->prog == NFS_PROGRAM)
+        serve_nfs(body->proc, &in, &out);
+    else if (body->prog == NLM_PROGRAM)
+        serve_locks(body->proc, &in, &out);
+    else
+        serve_other(body->prog, &in, &out);
+    zdr_destroy(&in);
+    uint32_t words = zdr_getpos(&out) / 4;
+    if (stub.damage_rate && !below(stub.damage_rate)) {
+        static const uint32_t wrong[] = {0, 1, 2, 3, 65, 70, 4097, 0x7fffffff, 0xfffffff0, 0xffffffff};
+        reply[2 + below((uint32_t)smaller(words - 2, 70))] = htonl(wrong[below(sizeof wrong / sizeof *wrong)]);
+        words = below(8) ? words : 3 + below(words - 2);
+    }
+    reply[0] = htonl(LAST_FRAGMENT | (4 * words - 4));
+    return restarts_at(&stub.restarts_before_reply, &call) ? 0 : 4 * words;
+}
+
+struct connection {
+    int socket;
+    uint64_t boots;
+    uint32_t reply[2 * WRITE_BYTES / 4];
+};
+
+static void connection_thread(void *argument)
+{
+    struct connection *c = argument;
+    uint32_t bytes;
+    for (char *record; (record = record_receive(c->socket, &bytes));) {
+        client_enter();
+        AWAIT(!stub.is_down);
+        bytes = c->boots == stub.boots ? serve(record, bytes, c->reply) : 0;
+        client_leave();
+        free(record);
+        if (!bytes || !record_send(c->socket, (char *)c->reply, bytes, NULL, 0, 0, &(uint32_t){0}))
+            break;
+    }
+    close(c->socket);
+    free(c);
+}
+
+int stub_connect(void)
+{
+    int ends[2];
+    struct connection *c = malloc(sizeof *c);
+    CHECK(!socketpair(AF_UNIX, SOCK_STREAM, 0, ends));
+    c->socket = ends[1];
+    c->boots = stub.boots;
+    stub.connections++;
+    CHECK(host_start_thread(connection_thread, c));
+    return ends[0];
+}

@@ -1,0 +1,127 @@
+/* No acknowledged write is lost, and a read sees every earlier write. */
+#include <base/compare.h>
+
+#include "world.h"
+
+#define NEW (OPEN_READ | OPEN_WRITE | OPEN_CREATE | OPEN_TRUNCATE)
+
+static bool is_durable(const char *name, const char *bytes, uint64_t count)
+{
+    const struct stub_file *f = stub_find(name);
+    return f->durable_size == count && !memcmp(f->durable, bytes, count);
+}
+
+static void test_a_small_file_takes_one_write(void)
+{
+    struct opened *file = must_open(alice, "small", NEW);
+    put_text(file, "one ");
+    put_text(file, "two");
+    CHECK_EQUAL(opened_sync(file), E_OK);
+    CHECK(is_durable("small", "one two", 7));
+    CHECK(stub.calls[NFS3_WRITE] == 1 && !stub.calls[NFS3_COMMIT] && !stub.calls[NFS3_LOOKUP]);
+    opened_release(file);
+}
+
+static void test_unstable_data_is_sent_again_after_a_restart(void)
+{
+    struct file_attributes a;
+    struct opened *file = must_open(alice, "unstable", NEW);
+    put_text(file, "kept");
+    CHECK_EQUAL(try_stat(alice, "unstable", &a), E_OK);
+    CHECK(stub_find("unstable")->attributes.size == 4 && is_durable("unstable", "", 0));
+    stub_restart();
+    CHECK_STRING(text_of(file), "kept");
+    CHECK_EQUAL(opened_sync(file), E_OK);
+    CHECK(is_durable("unstable", "kept", 4));
+    opened_release(file);
+}
+
+static void test_each_open_file_reports_a_late_error_once(void)
+{
+    static const struct {
+        uint32_t procedure;
+        nfsstat3 status;
+        err_t err;
+    } cases[] = {{NFS3_WRITE, NFS3ERR_NOSPC, E_FULL}, {NFS3_COMMIT, NFS3ERR_DQUOT, E_QUOTA}};
+    for (int i = 0; i < 2; i++) {
+        struct file_attributes a;
+        struct opened *file = must_open(alice, "full", NEW), *other = must_open(alice, "full", OPEN_WRITE);
+        stub.procedure = cases[i].procedure;
+        stub.error = cases[i].status;
+        put_text(file, "lost");
+        CHECK_EQUAL(try_stat(alice, "full", &a), E_OK);
+        CHECK_EQUAL(opened_sync(other), cases[i].err);
+        CHECK_EQUAL(opened_write(file, 0, "x", 1, &(uint32_t){0}), cases[i].err);
+        CHECK_EQUAL(opened_sync(file), cases[i].err);
+        CHECK_EQUAL(opened_sync(file), E_OK);
+        CHECK_STRING(text_of(file), i ? "lost" : "");
+        opened_release(file);
+        opened_release(other);
+    }
+}
+
+static void test_an_append_follows_another_clients_data(void)
+{
+    struct opened *file = must_open(alice, "log", NEW | OPEN_APPEND);
+    stub_put("log", "theirs, ", 0644);
+    put_text(file, "ours");
+    opened_release(file);
+    AWAIT(is_durable("log", "theirs, ours", 12));
+}
+
+static void choose_faults(void)
+{
+    static const uint32_t procedures[] = {NFS3_WRITE, NFS3_COMMIT, NFS3_READ, NFS3_SETATTR};
+    stub.transfer_max = below(4) ? 0 : 12000;
+    stub.hides_attributes = !below(4);
+    stub.procedure = procedures[below(4)];
+    stub.restarts_before = !below(3);
+    stub.restarts_before_reply = !below(3);
+}
+
+static void test_random_requests_agree_with_a_model(void)
+{
+    static char model[FILE_BYTES], bytes[65536];
+    uint64_t size = 0, next = 0;
+    stub_put("random", "", 0666);
+    struct opened *files[] = {must_open(alice, "random", NEW), must_open(bob, "random", NEW)};
+    clock_runs = true;
+    for (int step = 0; step < 4000; step++) {
+        struct opened *file = files[!below(20)];
+        uint32_t wanted = 1 + below(below(2) ? 300 : sizeof bytes), count;
+        const uint64_t offset = below(2) && next < 600000 ? next : below(600000), choice = below(100);
+        next = offset + wanted;
+        if (choice < 45) {
+            size = larger(size, next);
+            for (uint32_t i = 0; i < wanted; i++)
+                model[offset + i] = (char)(step + i / 7);
+            CHECK(!opened_write(file, offset, model + offset, wanted, &count) && count == wanted);
+        } else if (choice < 88) {
+            CHECK_EQUAL(opened_read(file, offset, bytes, wanted, &count), E_OK);
+            CHECK_EQUAL(count, smaller(wanted, size - smaller(offset, size)));
+            CHECK(!memcmp(bytes, model + offset, count));
+        } else if (choice < 90) {
+            memset(model + offset, 0, sizeof model - offset);
+            CHECK_EQUAL(opened_truncate(file, size = offset), E_OK);
+        } else if (choice < 94) {
+            CHECK_EQUAL(opened_sync(file), E_OK);
+            CHECK(is_durable("random", model, size));
+        } else if (choice < 97) {
+            evict_some_pages(file->node);
+        } else {
+            choose_faults();
+        }
+    }
+    CHECK(stub.boots > 20);
+}
+
+int main(void)
+{
+    world_start();
+    RUN(test_a_small_file_takes_one_write);
+    RUN(test_unstable_data_is_sent_again_after_a_restart);
+    RUN(test_each_open_file_reports_a_late_error_once);
+    RUN(test_an_append_follows_another_clients_data);
+    RUN(test_random_requests_agree_with_a_model);
+    return 0;
+}

@@ -1,0 +1,84 @@
+"""The NFS client beside Linux's. Both guests are on one switch with one nfs-ganesha, and take turns."""
+import contextlib
+import io
+import random
+import shutil
+import statistics
+import sys
+import tarfile
+import time
+from collections.abc import Callable, Iterator
+from pathlib import Path
+
+from nfs_site import HOST, cluster_with_server
+from shoalcluster import paths
+
+from . import fleet, harness, linux_cluster, linux_image
+from .kind import Kind
+from .row import Row
+
+RATIO, ROUNDS, MEMORY_MIB = 1.5, 3, 512
+LARGE_MIB, FILES, LINUX_PORT = 48, 400, 249
+TOP = "/net/open"
+COMMANDS = {f"Writing {LARGE_MIB} MiB": f"dd if=/dev/zero of={TOP}/work/large bs=1M count={LARGE_MIB} conv=fsync",
+            f"Reading {LARGE_MIB} MiB": f"dd if={TOP}/work/uncached of=/dev/null bs=1M",
+            f"Unpacking {FILES} small files": f"tar -C {TOP}/work -xf /tmp/tree.tar"}
+
+
+def write_tree(path: Path) -> None:
+    draw = random.Random(1)
+    with tarfile.open(path, "w") as archive:
+        for number in range(FILES):
+            if number % 20 == 0:
+                folder = tarfile.TarInfo(f"tree{number // 20}")
+                folder.type, folder.mode = tarfile.DIRTYPE, 0o755
+                archive.addfile(folder)
+            member = tarfile.TarInfo(f"tree{number // 20}/{number}.c")
+            member.size = draw.randrange(16000)
+            archive.addfile(member, io.BytesIO(draw.randbytes(member.size)))
+
+
+@contextlib.contextmanager
+def linux_client(port: Path) -> Iterator[Callable[[str], str]]:
+    root = linux_image.new_root("nfs", Path(paths.TOP, "tests/bench/nfs/init").read_text(), [*linux_image.MODULES, "nfsv3"])
+    nic = ["-netdev", f"stream,id=site,server=off,addr.type=unix,addr.path={port}",
+           "-device", "virtio-net-pci,netdev=site,mac=52:54:00:78:00:01,romfile="]
+    with linux_cluster.running((linux_image.kernel(), linux_image.pack(root)), MEMORY_MIB, (1,), {1: nic}) as linux:
+        linux.run(1, f"ip addr add 10.0.0.{LINUX_PORT}/24 dev eth1 && ip link set eth1 up && mkdir -p {TOP} &&"
+                     f"mount -t nfs -o vers=3,proto=tcp,mountproto=tcp,nolock,addr={HOST} {HOST}:/open {TOP}")
+        yield lambda command: linux.run(1, command)
+
+
+def seconds_of_round(run: Callable[[str], str], export: Path, number: int) -> dict[str, float]:
+    work = export / f"work{number}"
+    work.mkdir()
+    (work / "uncached").write_bytes(random.Random(number).randbytes(1 << 20) * LARGE_MIB)
+    seconds = {}
+    for name, command in COMMANDS.items():
+        start = time.monotonic()
+        run(command.replace("/work", f"/{work.name}"))
+        seconds[name] = time.monotonic() - start
+    assert (work / "large").stat().st_size == LARGE_MIB << 20 and len(list(work.glob("*/*.c"))) == FILES
+    shutil.rmtree(work)
+    return seconds
+
+
+def compare() -> Iterator[Row]:
+    with cluster_with_server("bench_nfs", 1, mem=MEMORY_MIB) as (shoal, server):
+        export, port = server.folder / "open", server.folder / "linux"
+        write_tree(export / "tree.tar")
+        shoal(f"access site set root 0 0 --allow-root && mount add open {HOST}:/open")
+        shoal.cluster.switch("add_port", number=LINUX_PORT, path=str(port))
+        with linux_client(port) as linux:
+            clients = [shoal, linux]
+            for run in clients:
+                run(f"cp {TOP}/tree.tar /tmp")
+            rounds = [seconds_of_round(clients[number % 2], export, number) for number in range(2 * ROUNDS)]
+    fleet.log(f"seconds, Shoal and Linux alternately: {rounds}")
+    for name in COMMANDS:
+        ours, theirs = (statistics.median(seconds[name] for seconds in rounds[first::2]) for first in (0, 1))
+        yield Row(f"{name} over NFS, s", ours, "ratio at most", RATIO, theirs, Kind.TIME)
+
+
+if __name__ == "__main__":
+    sys.exit(harness.run("nfs", {"all": compare}))

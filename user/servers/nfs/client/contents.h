@@ -1,0 +1,73 @@
+/* The contents of regular files. Each function needs a reference to its node. */
+#pragma once
+
+#include <abi/paging.h>
+
+#include "nodes.h"
+
+static inline uint64_t page_start(uint64_t offset)
+{
+    return offset & ~(uint64_t)(PAGE_BYTES - 1);
+}
+
+static inline uint64_t page_end(uint64_t offset)
+{
+    return page_start(offset + PAGE_BYTES - 1);
+}
+
+/* ---- reads.c ---- */
+
+/* One stream of reads. Starts as zero. */
+struct reader {
+    uint64_t next;      /* where a sequential read continues */
+    uint64_t ahead_end; /* of what was asked for in advance */
+    uint32_t window;
+};
+
+/* Blocks. Gives fewer bytes only at the end of the file. Without `to` it only tries to get them into the pages. */
+err_t reads_copy(struct node *node, const struct identity *who, struct reader *reader, uint64_t offset, void *to,
+                 uint32_t bytes, uint32_t *count_out);
+/* NULL without memory. The pages last while the node has a use. */
+struct pages *reads_pages(struct node *node);
+void reads_drop_pages(struct node *node);
+/* Nothing that is cached or in flight may serve a later read. */
+void reads_forget(struct node *node);
+/* Before a truncation, whose last page may be pinned. */
+void reads_clear_tail(struct node *node, uint64_t end);
+/* The range has changed on the server, so a reply in flight may predate the change. */
+void reads_spoil(struct node *node, uint64_t offset, uint64_t end);
+
+/* ---- writes.c ---- */
+
+/* These three block, and need the node's gate. Errors of the server come later, in node->write_error. */
+err_t writes_add(struct node *node, const struct identity *who, uint64_t offset, const void *from, uint32_t bytes,
+                 uint32_t *count_out);
+err_t writes_send(struct node *node);   /* until the server has all data, and its attributes show them */
+err_t writes_commit(struct node *node); /* until they are durable, or have failed */
+/* Blocks, and takes the gate. As writes_commit, but also for the stores of shared mappings. */
+err_t writes_flush(struct node *node);
+/* Blocks, and needs the gate. Turns the stores of shared mappings into writes. */
+void writes_collect_stores(struct node *node);
+/* Blocks until all writes of all files have ended. */
+err_t writes_commit_all(void);
+
+/* Begins to make them durable. */
+void writes_hurry(struct node *node);
+uint64_t writes_end(const struct node *node);
+/* Copies those that lie in the range over the server's bytes. */
+void writes_overlay(const struct node *node, uint64_t offset, char *to, uint64_t bytes);
+void writes_tick(void);
+
+/* ---- locks.c ---- */
+
+struct opened;
+struct vfs_lock;
+
+/* These three block. E_FULL stands for ENOLCK. */
+err_t locks_set(struct opened *file, struct vfs_lock wanted, bool waits);
+/* Replaces the lock with one that conflicts, or sets its type to FILE_UNLOCKED. */
+err_t locks_test(struct opened *file, struct vfs_lock *lock);
+void locks_close(struct opened *file);
+/* Whether the server has forgotten a lock that was taken through this file. */
+bool locks_are_lost(const struct opened *file);
+void locks_tick(void);

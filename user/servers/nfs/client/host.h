@@ -1,0 +1,45 @@
+/* What the client needs from its surroundings. server/ supplies it in Shoal, and the host tests have their own.
+ * A function is called with the client's mutex and does not wait for the NFS server, unless it says otherwise. */
+#pragma once
+
+#include <abi/net_mounts.h>
+
+struct node;
+struct pages;
+
+uint64_t host_now(void); /* monotonic; also without the mutex */
+/* `reason` is a sentence without a period. */
+void host_report(enum net_mount_state state, const char *reason);
+bool host_start_thread(void (*run)(void *), void *argument); /* also without the mutex */
+void host_warn(const char *text);
+void host_random(void *to, size_t bytes);
+
+/* Without the mutex; both block. */
+bool host_resolve(const char *name);
+/* A TCP connection to the resolved host, or a negative errno. With `source_port` it comes from a port below
+ * 1024, and from that one if it is free. */
+int host_connect(uint16_t port, uint16_t *source_port);
+
+/* Site ids as Shoal's. */
+uint32_t host_shown_user(uint32_t uid);
+uint32_t host_shown_group(uint32_t gid);
+/* The reverse. False if it has none. */
+bool host_site_user(uint32_t user, uint32_t *uid_out);
+bool host_site_group(uint32_t group, uint32_t *gid_out);
+
+/* A file's cached pages. Any page may vanish at any time, unless a shared mapping has pinned it to store there. */
+struct pages *host_pages_create(struct node *node); /* NULL without memory */
+void host_pages_destroy(struct pages *p);
+bool host_pages_resize(struct pages *p, uint64_t bytes);
+/* From the start of a page. Zeros fill the last one, and pinned pages keep their contents. */
+void host_pages_supply(struct pages *p, uint64_t offset, const void *from, uint64_t bytes);
+bool host_pages_read(const struct pages *p, uint64_t offset, void *to, uint64_t bytes); /* false: one is missing */
+void host_pages_evict(struct pages *p, uint64_t offset, uint64_t end);                  /* whole pages */
+/* Within one page, if that is pinned. */
+void host_pages_patch(struct pages *p, uint64_t offset, const void *from, uint64_t bytes);
+/* The next run of pages from *offset on that mappings have stored to. They stay pinned until they are released. */
+bool host_pages_take_stores(struct pages *p, uint64_t *offset, uint64_t *end);
+void host_pages_release(struct pages *p, uint64_t offset);
+
+/* Ends the uses (node_use) of mappings that no longer exist. */
+void host_drop_unmapped(struct node *node);

@@ -1,0 +1,199 @@
+/* The cache of names.
+ *
+ * 1. An entry is valid while its directory has the version that it had then, and has fresh attributes.
+ * 2. For a missing name those must be under a second old, so a job soon sees what a job on another node has made.
+ * 3. An entry also ends by its own age, since a change may leave a directory's times as they were.
+ * 4. Entries hold their nodes, so the least recently used ones limit the number of nodes too. */
+#include "names.h"
+
+#include <base/crc32c.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "host.h"
+
+#define MISSING_TRUST_NS SECOND
+#define MISSING_AGE_NS   (30 * SECOND)
+#define PRESENT_AGE_NS   (300 * SECOND)
+
+struct entry {
+    struct hash_link by_name;
+    struct list by_use;
+    struct node *directory, *node; /* a missing name has no node */
+    uint64_t version, noted_ns;
+    char name[];
+};
+
+static struct hash_table entries;
+static struct list by_use = LIST_INIT(by_use);
+
+bool names_start(void)
+{
+    entries.bucket_count = the_mount.limits.names / 2 + 1;
+    entries.buckets = calloc(entries.bucket_count, sizeof *entries.buckets);
+    return entries.buckets != NULL;
+}
+
+static uint64_t hash_of(const struct node *directory, const char *name)
+{
+    return crc32c(crc32c(0, &directory, sizeof directory), name, strlen(name));
+}
+
+static struct entry *find(const struct node *directory, const char *name)
+{
+    for (struct hash_link *link = hash_find(&entries, hash_of(directory, name)); link; link = hash_find_next(link)) {
+        struct entry *e = container_of(link, struct entry, by_name);
+        if (e->directory == directory && !strcmp(e->name, name))
+            return e;
+    }
+    return NULL;
+}
+
+static struct entry *find_valid(const struct node *directory, const char *name)
+{
+    struct entry *e = find(directory, name);
+    if (!e || e->version != directory->version || (e->node && (e->node->is_stale || e->node->is_removed)))
+        return NULL;
+    const uint64_t most_ns = e->node ? PRESENT_AGE_NS : MISSING_AGE_NS;
+    return host_now() - e->noted_ns < most_ns ? e : NULL;
+}
+
+static void drop(struct entry *e)
+{
+    hash_remove(&entries, &e->by_name);
+    list_remove(&e->by_use);
+    node_release(e->node);
+    node_release(e->directory);
+    free(e);
+}
+
+void names_forget(struct node *directory, const char *name)
+{
+    struct entry *e = find(directory, name);
+    if (e)
+        drop(e);
+}
+
+enum known_name names_peek(const struct node *directory, const char *name)
+{
+    const struct entry *e = find_valid(directory, name);
+    if (!e)
+        return NAME_UNKNOWN;
+    return e->node ? NAME_PRESENT : NAME_MISSING;
+}
+
+/* ---- where a node is ---- */
+
+bool names_is_below(const struct node *inner, const struct node *outer)
+{
+    while (inner && inner != outer)
+        inner = inner->parent;
+    return inner != NULL;
+}
+
+/* Renames by other clients can make a directory seem to lie below itself. Its old place then stays. */
+void names_place(struct node *node, struct node *directory, const char *name)
+{
+    if ((node->parent == directory && !strcmp(node->name, name)) || names_is_below(directory, node) ||
+        node == the_mount.root)
+        return;
+    char *copy = strdup(name);
+    if (!copy)
+        return;
+    struct node *old_parent = node->parent;
+    free(node->name);
+    node->name = copy;
+    node->parent = node_hold(directory);
+    node_release(old_parent);
+}
+
+err_t names_append_path(const struct node *node, char *path, size_t capacity)
+{
+    size_t end = strlen(path);
+    if (node->is_removed || node->orphan)
+        return E_NO_ENTRY;
+    for (const struct node *n = node; n->parent; n = n->parent)
+        end += 1 + strlen(n->name);
+    if (end >= capacity)
+        return E_TOO_LONG;
+    path[end] = 0;
+    for (const struct node *n = node; n->parent; n = n->parent) {
+        const size_t bytes = strlen(n->name);
+        end -= bytes;
+        memcpy(path + end, n->name, bytes);
+        path[--end] = '/';
+    }
+    return E_OK;
+}
+
+void names_note(struct node *directory, const char *name, struct node *node, uint64_t changes)
+{
+    const size_t bytes = strlen(name) + 1;
+    names_forget(directory, name);
+    if (node && (directory->changes == changes || !node->parent))
+        names_place(node, directory, name);
+    struct entry *e = directory->changes == changes ? malloc(sizeof *e + bytes) : NULL;
+    if (!e)
+        return;
+    *e = (struct entry){.directory = node_hold(directory),
+                        .node = node ? node_hold(node) : NULL,
+                        .version = directory->version,
+                        .noted_ns = host_now()};
+    memcpy(e->name, name, bytes);
+    hash_insert(&entries, &e->by_name, hash_of(directory, name));
+    list_append(&by_use, &e->by_use);
+    if (entries.count > the_mount.limits.names)
+        drop(container_of(by_use.next, struct entry, by_use));
+}
+
+/* ---- looking up ---- */
+
+err_t names_ask_server(struct node *directory, const char *name, const struct identity *who, struct node **node_out)
+{
+    SCOPED_CALL call = NULL;
+    SCOPED_CALL second = NULL;
+    LOOKUP3res result;
+    GETATTR3res described;
+    const uint64_t changes = directory->changes;
+    const err_t err =
+        node_call(directory, who, &nfs_LOOKUP, &(LOOKUP3args){{handle_of(directory), (char *)name}}, &call, &result);
+    if (err == E_NO_ENTRY) {
+        node_observe(directory, &result.LOOKUP3res_u.resfail.dir_attributes, call);
+        names_note(directory, name, NULL, changes);
+    }
+    TRY(err);
+    const LOOKUP3resok *ok = &result.LOOKUP3res_u.resok;
+    const fattr3 *attributes = &ok->obj_attributes.post_op_attr_u.attributes;
+    node_observe(directory, &ok->dir_attributes, call);
+    const uint64_t version = directory->version;
+    if (ok->obj_attributes.attributes_follow != TRUE) {
+        const struct call_text text = node_call_text(directory, who, &nfs_GETATTR, &(GETATTR3args){ok->object});
+        TRY(rpc_call(&the_mount.link, &text, &second, &described));
+        TRY(error_of_status(described.status));
+        attributes = &described.GETATTR3res_u.resok.obj_attributes;
+    }
+    if (!(*node_out = node_find(&ok->object, attributes, call->number)))
+        return E_NO_MEMORY;
+    names_note(directory, name, *node_out, version == directory->version ? changes : UINT64_MAX);
+    return E_OK;
+}
+
+err_t names_look_up(struct node *directory, const char *name, const struct identity *who, struct node **node_out)
+{
+    struct entry *e = find_valid(directory, name);
+    if (e && !e->node && host_now() - directory->heard_ns >= MISSING_TRUST_NS)
+        TRY(node_fetch_attributes(directory, who));
+    if (e) {
+        TRY(node_permits(directory, who, ACCESS3_LOOKUP));
+        TRY(node_refresh(directory, who));
+        e = find_valid(directory, name);
+    }
+    if (!e)
+        return names_ask_server(directory, name, who, node_out);
+    list_remove(&e->by_use);
+    list_append(&by_use, &e->by_use);
+    if (!e->node)
+        return E_NO_ENTRY;
+    *node_out = node_hold(e->node);
+    return E_OK;
+}

@@ -1,0 +1,140 @@
+/* The files that this client knows, and their cached attributes.
+ *
+ * 1. Attributes are trusted for 3 to 60 s, those of a directory for 30 to 60 s. The time doubles while they stay equal.
+ * 2. A change that none of this client's calls explains raises the node's version. That ends the validity of its
+ *    cached pages or names.
+ * 3. Replies can overtake each other. Attributes are ignored if they are older than those of a concurrent call.
+ * 4. The server decides every permission. All users share the caches, but each needs the server's own answer (ACCESS)
+ *    to use them. */
+#pragma once
+
+#include <abi/file.h>
+#include <base/hash_table.h>
+
+#include "rpc.h"
+
+#define PERMISSION_SLOTS 4u
+
+struct permission {
+    const struct identity *who;
+    uint32_t granted; /* ACCESS3_* */
+    uint64_t until_ns;
+};
+
+struct node {
+    struct hash_link by_handle;
+    uint32_t references;
+    uint32_t uses; /* open files and mappings */
+    uint32_t handle_bytes;
+    char handle[NFS3_FHSIZE];
+
+    fattr3 attributes; /* the server's */
+    uint64_t bytes;    /* with this client's writes */
+    uint64_t heard_ns, trust_ns;
+    uint64_t heard_number; /* of the first call that began after the attributes arrived */
+    uint64_t version;
+    uint64_t changes; /* counts this client's own */
+    struct permission permissions[PERMISSION_SLOTS];
+    bool is_expired, is_stale;
+    bool is_removed; /* a directory, by this client */
+
+    struct node *parent; /* where it was last seen. NULL for a root */
+    char *name;
+    char *target; /* of a symbolic link, once it was read */
+
+    struct gate gate; /* for writing, flushing and changing attributes */
+    pthread_cond_t progress;
+    struct pages *pages;
+    struct list in_cached, fetches; /* reads.c */
+    struct writes *writes;          /* writes.c; NULL while the server has everything durably */
+    err_t write_error;
+    uint32_t write_errors, reported_errors;
+    const struct identity *storer; /* a shared mapping of this user may have pinned pages */
+    uint32_t pins;                 /* since the stores were last collected */
+    struct orphan *orphan;         /* orphans.c */
+    struct locks *locks;           /* locks.c */
+};
+
+/* Limits that follow from the machine's memory. */
+struct limits {
+    uint64_t unwritten_bytes;
+    uint32_t names, cached_files;
+};
+
+struct mount {
+    const char *host, *export;
+    uint32_t device;
+    uint32_t lock_prefix; /* of its owners' ids; no other client of the cluster has it */
+    struct limits limits;
+    /* Known once it is mounted: */
+    struct node *root;
+    uint32_t read_bytes, write_bytes, listing_bytes;
+    uint64_t file_bytes_max;
+    struct link link;
+};
+
+extern struct mount the_mount;
+
+/* ---- mount.c ---- */
+
+/* After the first fields of the_mount are set. False without memory. */
+bool mount_start(void);
+/* Blocks until the export is mounted, or fails if the server refuses that. */
+err_t mount_await(void);
+/* Blocks. Asks the server, and reports the mount's state. */
+void mount_probe(void);
+/* Once a second. Does not block. */
+void mount_tick(void);
+
+/* ---- nodes.c ---- */
+
+bool nodes_start(void);
+/* Returns the node with a reference, or NULL without memory. `number` is that of the call that got the attributes. */
+struct node *node_find(const nfs_fh3 *handle, const fattr3 *attributes, uint64_t number);
+struct node *node_hold(struct node *node);
+void node_release(struct node *node);
+void node_use(struct node *node);
+void node_end_use(struct node *node);
+void node_mark_removed(struct node *directory);
+
+static inline nfs_fh3 handle_of(struct node *node)
+{
+    return (nfs_fh3){{node->handle_bytes, node->handle}};
+}
+
+static inline bool node_is_directory(const struct node *node)
+{
+    return node->attributes.type == NF3DIR;
+}
+
+static inline struct call_text node_call_text(const struct node *node, const struct identity *who,
+                                              const struct procedure *procedure, void *arguments)
+{
+    return (struct call_text){
+        .procedure = procedure, .arguments = arguments, .who = who, .group = node->attributes.gid};
+}
+
+/* Blocks. Makes a call about a node. Returns the error of the call or of the result's status. After the first kind,
+ * the result is zeroed. */
+err_t node_call(struct node *node, const struct identity *who, const struct procedure *procedure, void *arguments,
+                struct call **call_out, void *result_out);
+/* The same for a call that has its reply. */
+err_t node_result(struct node *node, struct call *call, void *result_out);
+
+/* Take the attributes of a reply: to a call that has changed nothing, and to one that may have changed the node. */
+void node_observe(struct node *node, const post_op_attr *attributes, const struct call *call);
+void node_changed(struct node *node, const wcc_data *change, const struct call *call);
+void node_set_bytes(struct node *node, uint64_t bytes);
+/* Its attributes and contents must be fetched again. */
+void node_distrust(struct node *node);
+
+bool node_is_fresh(const struct node *node);
+/* These three block. */
+err_t node_fetch_attributes(struct node *node, const struct identity *who);
+err_t node_refresh(struct node *node, const struct identity *who); /* unless it is fresh */
+/* `wanted` is ACCESS3_*. E_ACCESS. */
+err_t node_permits(struct node *node, const struct identity *who, uint32_t wanted);
+
+uint32_t kind_of_type(ftype3 type);
+uint64_t inode_of(uint64_t fsid, uint64_t fileid);
+struct file_attributes node_describe(const struct node *node);

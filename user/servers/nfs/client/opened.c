@@ -1,0 +1,250 @@
+#include "opened.h"
+
+#include <base/compare.h>
+#include <os/owners.h>
+#include <stdlib.h>
+#include <time.h>
+
+#include "host.h"
+
+static struct hash_link *buckets[4093];
+static struct hash_table files = {buckets, sizeof buckets / sizeof *buckets, 0};
+
+/* An error that nobody was told of goes to the next opener, as on Linux. A write does not fail for it. */
+struct opened *opened_create(struct node *node, const struct client *client, uint32_t flags)
+{
+    static uint64_t last_id;
+    struct opened *o = malloc(sizeof *o);
+    if (!o)
+        return NULL;
+    *o = (struct opened){.id = ++last_id,
+                         .references = 1,
+                         .node = node,
+                         .who = client->who,
+                         .user = client->user,
+                         .flags = flags,
+                         .errors_at_write = node->write_errors,
+                         .errors_at_sync = flags & OPEN_TRUNCATE ? node->write_errors : node->reported_errors};
+    gate_init(&o->gate);
+    node_use(node);
+    hash_insert(&files, &o->by_id, o->id);
+    return o;
+}
+
+struct opened *opened_hold(uint64_t id)
+{
+    struct opened *o = HASH_ITEM(hash_find(&files, id), struct opened, by_id);
+    if (o)
+        o->references++;
+    return o;
+}
+
+/* A program that has ended in order has made its writes durable. Those of a killed one follow now. */
+void opened_release(struct opened *o)
+{
+    if (--o->references)
+        return;
+    const struct caller *caller = client_work_for(NULL);
+    hash_remove(&files, &o->by_id);
+    locks_close(o);
+    if (o->flags & OPEN_WRITE && o->node->storer)
+        (void)writes_flush(o->node);
+    if (o->flags & OPEN_WRITE)
+        writes_hurry(o->node);
+    client_work_for(caller);
+    listing_clear(&o->listing);
+    pthread_cond_destroy(&o->gate.opened);
+    node_end_use(o->node);
+    free(o);
+}
+
+void opened_end_all(void)
+{
+    for (struct hash_link *link; (link = hash_after(&files, NULL));) {
+        struct opened *o = container_of(link, struct opened, by_id);
+        o->references++; /* a request may still use it, so it is never freed */
+        hash_remove(&files, link);
+        locks_close(o);
+        node_hold(o->node);
+        node_end_use(o->node);
+    }
+    (void)orphans_remove_unused(NULL);
+}
+
+static err_t check_use(const struct opened *o, uint32_t needed)
+{
+    if (node_is_directory(o->node))
+        return E_IS_DIRECTORY;
+    if (!(o->flags & needed))
+        return E_ACCESS;
+    return locks_are_lost(o) ? E_IO : E_OK;
+}
+
+/* To a program, E_ACCESS from a read or a write means a descriptor that is not open for it. */
+static err_t transfer_error(err_t err)
+{
+    return err == E_ACCESS ? E_NOT_PERMITTED : err;
+}
+
+static err_t read_at(struct opened *o, uint64_t offset, void *to, uint32_t bytes, uint32_t *count_out)
+{
+    if (o->flags & OPEN_DIRECT) {
+        node_distrust(o->node);
+        o->reader.next = UINT64_MAX;
+    }
+    TRY(node_refresh(o->node, o->who));
+    return reads_copy(o->node, o->who, &o->reader, offset, to, bytes, count_out);
+}
+
+err_t opened_read(struct opened *o, uint64_t offset, void *to, uint32_t bytes, uint32_t *count_out)
+{
+    *count_out = 0;
+    TRY(check_use(o, OPEN_READ));
+    if (offset != FILE_OFFSET_OWN)
+        return transfer_error(read_at(o, offset, to, bytes, count_out));
+    TRY(gate_enter(&o->gate));
+    const err_t err = read_at(o, o->position, to, bytes, count_out);
+    o->position += *count_out;
+    gate_leave(&o->gate);
+    return transfer_error(err);
+}
+
+static err_t take_error(struct node *node, uint32_t *reported)
+{
+    if (*reported == node->write_errors)
+        return E_OK;
+    *reported = node->reported_errors = node->write_errors;
+    return node->write_error;
+}
+
+/* With the node's gate. NFS has no append, so the end is the latest that this client can know. */
+static err_t write_at(struct opened *o, uint64_t offset, const void *from, uint32_t bytes, uint32_t *count_out)
+{
+    struct node *node = o->node;
+    const bool is_own = offset == FILE_OFFSET_OWN, appends = is_own && o->flags & OPEN_APPEND;
+    if (appends && !node->writes)
+        TRY(node_fetch_attributes(node, o->who));
+    if (is_own)
+        offset = appends ? node->bytes : o->position;
+    if (offset >= the_mount.file_bytes_max)
+        return E_TOO_BIG;
+    TRY(writes_add(node, o->who, offset, from, (uint32_t)smaller(bytes, the_mount.file_bytes_max - offset), count_out));
+    if (is_own)
+        o->position = offset + *count_out;
+    if (o->flags & OPEN_DIRECT)
+        TRY(writes_commit(node));
+    return o->flags & OPEN_DIRECT ? take_error(node, &o->errors_at_write) : E_OK;
+}
+
+err_t opened_write(struct opened *o, uint64_t offset, const void *from, uint32_t bytes, uint32_t *count_out)
+{
+    *count_out = 0;
+    TRY(check_use(o, OPEN_WRITE));
+    TRY(transfer_error(take_error(o->node, &o->errors_at_write)));
+    TRY(gate_enter(&o->node->gate));
+    const err_t err = write_at(o, offset, from, bytes, count_out);
+    gate_leave(&o->node->gate);
+    return transfer_error(err);
+}
+
+err_t opened_seek(struct opened *o, int64_t offset, uint32_t whence, uint64_t *position_out)
+{
+    enum { FROM_END = 2 };
+    int64_t position;
+    if (whence > FROM_END)
+        return E_INVALID;
+    if (whence == FROM_END)
+        TRY(node_refresh(o->node, o->who));
+    const uint64_t bases[] = {0, o->position, o->node->bytes};
+    if (__builtin_add_overflow((int64_t)bases[whence], offset, &position) || position < 0)
+        return E_RANGE;
+    *position_out = o->position = (uint64_t)position;
+    return E_OK;
+}
+
+err_t opened_truncate(struct opened *o, uint64_t bytes)
+{
+    TRY(check_use(o, OPEN_WRITE));
+    if (bytes > the_mount.file_bytes_max)
+        return E_TOO_BIG;
+    return transfer_error(changes_set_attributes(o->node, o->who, &(sattr3){.size = {TRUE, {bytes}}}));
+}
+
+err_t opened_sync(struct opened *o)
+{
+    TRY(writes_flush(o->node));
+    o->errors_at_write = o->node->write_errors;
+    TRY(take_error(o->node, &o->errors_at_sync));
+    return locks_are_lost(o) ? E_IO : E_OK;
+}
+
+/* ---- attributes ---- */
+
+/* The server sets the times of a write when it gets the write. */
+err_t file_describe(struct node *node, const struct client *client, struct file_attributes *attributes_out)
+{
+    if (node->writes) {
+        TRY(gate_enter(&node->gate));
+        const err_t err = writes_send(node);
+        gate_leave(&node->gate);
+        TRY(err);
+    }
+    TRY(node_refresh(node, client->who));
+    *attributes_out = node_describe(node);
+    return E_OK;
+}
+
+static nfstime3 time_of(uint64_t stored)
+{
+    const uint64_t ns = (int64_t)stored < 0 ? 0 : smaller(stored, UINT32_MAX * SECOND);
+    return (nfstime3){(uint32_t)(ns / SECOND), (uint32_t)(ns % SECOND)};
+}
+
+/* Setting the id that `stat` shows changes nothing, even if it stands for an unmapped one. */
+static err_t set_owners(const struct file_attributes *file, const struct client *client, uint32_t which,
+                        const struct file_attributes *values, sattr3 *out)
+{
+    out->uid = (set_uid3){which & CHANGE_USER && values->user != file->user, {client->who->uid}};
+    out->gid = (set_gid3){which & CHANGE_GROUP && values->group != file->group, {client->who->gid}};
+    if (out->uid.set_it && values->user != client->user && !host_site_user(values->user, &out->uid.set_uid3_u.uid))
+        return E_NOT_PERMITTED;
+    if (out->gid.set_it && !host_site_group(values->group, &out->gid.set_gid3_u.gid) && values->group != client->user)
+        return E_NOT_PERMITTED;
+    return E_OK;
+}
+
+static bool may_be_touch(uint32_t which, const struct file_attributes *values)
+{
+    struct timespec now;
+    clock_gettime(CLOCK_REALTIME, &now);
+    return owners_is_touch(which, values, (uint64_t)now.tv_sec * SECOND);
+}
+
+/* The server's clock sets the time of a touch, as it does that of a write. Anybody who may write the file may touch
+ * it, so a refusal is tried as a touch if the request may have been one. */
+err_t file_change_attributes(struct node *node, const struct client *client, uint32_t which,
+                             struct file_attributes values)
+{
+    const struct file_attributes file = node_describe(node);
+    sattr3 wanted = {0}, touch = {.atime.set_it = SET_TO_SERVER_TIME, .mtime.set_it = SET_TO_SERVER_TIME};
+    if (which >= 2 * CHANGE_LINK)
+        return E_INVALID;
+    TRY(vfs_ids_check_change(client->ids, &file, &which, &values));
+    if (client->ids && client->ids->flags & FILE_IDS_TOUCH)
+        return changes_set_attributes(node, client->who, &touch);
+    if (which & CHANGE_MODE && file.kind == FILE_SYMLINK)
+        return E_NOT_SUPPORTED;
+    TRY(set_owners(&file, client, which, &values, &wanted));
+    wanted.mode = (set_mode3){(which & CHANGE_MODE) != 0, {values.mode & 07777}};
+    if (which & CHANGE_ACCESSED)
+        wanted.atime = (set_atime){SET_TO_CLIENT_TIME, {time_of(values.accessed_ns)}};
+    if (which & CHANGE_MODIFIED)
+        wanted.mtime = (set_mtime){SET_TO_CLIENT_TIME, {time_of(values.modified_ns)}};
+    if (which & (CHANGE_USER | CHANGE_GROUP) &&
+        !wanted.gid.set_it) /* the server still checks, and clears set-id bits */
+        wanted.gid = (set_gid3){!wanted.uid.set_it, {node->attributes.gid}};
+    const err_t err = changes_set_attributes(node, client->who, &wanted);
+    if ((err == E_NOT_PERMITTED || err == E_ACCESS) && may_be_touch(which, &values))
+        return changes_set_attributes(node, client->who, &touch);
+    return err;
+}

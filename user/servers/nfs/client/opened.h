@@ -1,0 +1,50 @@
+/* Open files. Each calls the server as the user who has opened it. All functions block. */
+#pragma once
+
+#include <vfs/vfs.h>
+
+#include "contents.h"
+#include "names.h"
+
+struct opened {
+    struct hash_link by_id;
+    uint64_t id;
+    uint32_t references;
+    struct node *node;
+    const struct identity *who;
+    uint32_t user;  /* Shoal's id of the opener */
+    uint32_t flags; /* enum open_flags, and OPEN_BIND_BITS */
+    uint64_t position;
+    struct gate gate; /* for the position and the listing */
+    struct reader reader;
+    struct listing listing;
+    uint32_t errors_at_write, errors_at_sync; /* how many of the node's write errors each call has reported */
+};
+
+/* Who makes a request. */
+struct client {
+    const struct identity *who;
+    uint32_t user;
+    const struct file_ids *ids; /* may be NULL */
+};
+
+/* These two do not block. The first returns NULL without memory, and the second if there is no such file. */
+struct opened *opened_create(struct node *node, const struct client *client, uint32_t flags);
+struct opened *opened_hold(uint64_t id);
+void opened_release(struct opened *o);
+/* For the end of the process: releases all locks, and removes the files that were only still open. */
+void opened_end_all(void);
+
+/* `offset` may be FILE_OFFSET_OWN. `to` is as for reads_copy. */
+err_t opened_read(struct opened *o, uint64_t offset, void *to, uint32_t bytes, uint32_t *count_out);
+err_t opened_write(struct opened *o, uint64_t offset, const void *from, uint32_t bytes, uint32_t *count_out);
+err_t opened_seek(struct opened *o, int64_t offset, uint32_t whence, uint64_t *position_out);
+err_t opened_truncate(struct opened *o, uint64_t bytes);
+err_t opened_sync(struct opened *o);
+
+/* ---- for a node, whether open or not ---- */
+
+err_t file_describe(struct node *node, const struct client *client, struct file_attributes *attributes_out);
+/* `which` is an enum file_change. */
+err_t file_change_attributes(struct node *node, const struct client *client, uint32_t which,
+                             struct file_attributes values);

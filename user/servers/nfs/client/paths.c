@@ -1,0 +1,256 @@
+/* Each request is tried with the caches first. If it meets a stale handle, or has guessed that a name is missing and
+ * fails, it is made again; see walk_retries. */
+#include "paths.h"
+
+#include <os/owners.h>
+
+#define CREATE_RACES_MAX 8u
+
+#define RETURN_AFTER_RETRIES(w, first, attempt)                                                                        \
+    for ((w)->freshness = (first);;) {                                                                                 \
+        const err_t attempted = (attempt);                                                                             \
+        if (!walk_retries((w), attempted))                                                                             \
+            return attempted;                                                                                          \
+    }
+
+static struct node *node_at(const struct vfs_place *p)
+{
+    return node_of_id(p->node.id);
+}
+
+static struct name name_at(const struct vfs_place *p)
+{
+    return (struct name){node_of_id(p->directory.id), p->name};
+}
+
+static err_t check_writable(const struct walk *w)
+{
+    return w->is_read_only ? E_READ_ONLY : E_OK;
+}
+
+/* No lookup follows a last ".", but it needs the same permission. */
+static err_t check_ending(struct walk *w, const struct vfs_place *p)
+{
+    return p->ending == VFS_ENDS_IN_DOT ? node_permits(node_at(p), w->client.who, ACCESS3_LOOKUP) : E_OK;
+}
+
+static uint32_t access_for(const struct node *node, uint32_t wanted)
+{
+    const uint32_t to_search = node_is_directory(node) ? ACCESS3_LOOKUP : ACCESS3_EXECUTE;
+    return (wanted & MAY_READ ? ACCESS3_READ : 0) | (wanted & MAY_WRITE ? ACCESS3_MODIFY | ACCESS3_EXTEND : 0) |
+           (wanted & MAY_SEARCH ? to_search : 0);
+}
+
+/* ---- opening ---- */
+
+/* Close-to-open consistency: the attributes come from the server, and they decide whether the cache is still valid. */
+static err_t open_existing(struct walk *w, struct node *node, uint32_t flags)
+{
+    const bool writes = flags & (OPEN_WRITE | OPEN_APPEND | OPEN_TRUNCATE);
+    if (flags & OPEN_NAME_ONLY)
+        return E_OK;
+    if (node->attributes.type != NF3REG && !node_is_directory(node))
+        return node->attributes.type == NF3FIFO ? E_NOT_SUPPORTED : E_NO_DEVICE;
+    if (writes)
+        TRY(check_writable(w));
+    node->is_expired |= w->looked_up != node;
+    const uint32_t wanted = (writes ? MAY_WRITE : 0) | (flags & OPEN_READ || !writes ? MAY_READ : 0);
+    TRY(node_permits(node, w->client.who, access_for(node, wanted)));
+    TRY(node_refresh(node, w->client.who));
+    return flags & OPEN_TRUNCATE ? changes_set_attributes(node, w->client.who, &(sattr3){.size = {TRUE, {0}}}) : E_OK;
+}
+
+static err_t create(struct walk *w, const struct vfs_place *p, uint32_t flags, struct node **node_out)
+{
+    struct vfs_node made;
+    TRY(check_writable(w));
+    if (flags & OPEN_UNNAMED)
+        return E_NOT_SUPPORTED;
+    TRY(changes_create(name_at(p), w->client.who, p->node.mode, flags & OPEN_EXCLUSIVE, node_out));
+    const struct vfs v = walk_vfs(w);
+    const err_t err = v.ops->describe(&v, id_of_node(*node_out), &made);
+    node_release(*node_out);
+    return !err && made.kind != FILE_REGULAR ? E_EXISTS : err;
+}
+
+static err_t try_open(struct walk *w, const struct vfs_path *path, uint32_t flags, uint32_t mode,
+                      struct node **node_out)
+{
+    for (uint32_t races = 0;; races++) {
+        const struct vfs v = walk_vfs(w);
+        struct vfs_place p;
+        TRY(vfs_open(&v, path, flags, mode, &p));
+        if (p.exists) {
+            TRY(check_ending(w, &p));
+            return open_existing(w, *node_out = node_at(&p), flags);
+        }
+        const err_t err = create(w, &p, flags, node_out);
+        if (err != E_EXISTS || flags & OPEN_EXCLUSIVE || w->freshness == GUESS_MISSING || races == CREATE_RACES_MAX)
+            return err;
+    }
+}
+
+err_t paths_open(struct walk *w, const struct vfs_path *path, uint32_t flags, uint32_t mode, struct node **node_out)
+{
+    enum freshness first = flags & OPEN_NAME_ONLY ? FROM_CACHE : FOR_OPENING;
+    if (flags & OPEN_CREATE)
+        first = GUESS_MISSING;
+    RETURN_AFTER_RETRIES(w, first, try_open(w, path, flags, mode, node_out))
+}
+
+err_t paths_reopen(struct walk *w, struct node *node, uint32_t flags)
+{
+    const struct vfs v = walk_vfs(w);
+    struct vfs_place p;
+    TRY(vfs_open(&v, &(struct vfs_path){.start = id_of_node(node), .text = ""}, flags, 0, &p));
+    return open_existing(w, node, flags);
+}
+
+/* ---- looking ---- */
+
+static err_t try_find(struct walk *w, const struct vfs_path *path, struct node **node_out)
+{
+    const struct vfs v = walk_vfs(w);
+    struct vfs_place p;
+    TRY(vfs_find(&v, path, &p));
+    *node_out = node_at(&p);
+    return check_ending(w, &p);
+}
+
+err_t paths_find(struct walk *w, const struct vfs_path *path, struct node **node_out)
+{
+    RETURN_AFTER_RETRIES(w, FROM_CACHE, try_find(w, path, node_out))
+}
+
+static err_t try_describe(struct walk *w, const struct vfs_path *path, struct file_attributes *attributes_out)
+{
+    const uint32_t wanted = w->client.ids ? w->client.ids->flags & FILE_IDS_WANT_MODE : 0;
+    struct node *node;
+    TRY(try_find(w, path, &node));
+    if (wanted && node->attributes.type != NF3LNK) {
+        TRY(wanted & MAY_WRITE ? check_writable(w) : E_OK);
+        TRY(node_permits(node, w->client.who, access_for(node, wanted)));
+    }
+    return file_describe(node, &w->client, attributes_out);
+}
+
+err_t paths_describe(struct walk *w, const struct vfs_path *path, struct file_attributes *attributes_out)
+{
+    RETURN_AFTER_RETRIES(w, FROM_CACHE, try_describe(w, path, attributes_out))
+}
+
+static err_t try_read_link(struct walk *w, const struct vfs_path *path, char target_out[VFS_TARGET_BYTES])
+{
+    struct node *node;
+    TRY(try_find(w, path, &node));
+    return node->attributes.type == NF3LNK ? walk_read_link(w, node, target_out) : E_INVALID;
+}
+
+err_t paths_read_link(struct walk *w, const struct vfs_path *path, char target_out[VFS_TARGET_BYTES]){
+    RETURN_AFTER_RETRIES(w, FROM_CACHE, try_read_link(w, path, target_out))}
+
+err_t paths_advance(struct walk *w, const struct vfs_path *path, uint64_t top, struct vfs_stop *stop)
+{
+    const struct vfs v = walk_vfs(w);
+    RETURN_AFTER_RETRIES(w, FROM_CACHE, vfs_advance(&v, path, top, stop))
+}
+
+/* ---- changing ---- */
+
+static err_t try_make(struct walk *w, const struct vfs_path *path, uint32_t kind, uint32_t mode, const char *target)
+{
+    const struct vfs v = walk_vfs(w);
+    struct vfs_place p;
+    TRY(vfs_create(&v, path, kind, mode, &p));
+    TRY(check_writable(w));
+    return changes_make(name_at(&p), w->client.who, kind, p.node.mode, target);
+}
+
+err_t paths_make(struct walk *w, const struct vfs_path *path, uint32_t kind, uint32_t mode, const char *target)
+{
+    RETURN_AFTER_RETRIES(w, GUESS_MISSING, try_make(w, path, kind, mode, target))
+}
+
+static err_t try_remove(struct walk *w, const struct vfs_path *path, bool is_directory)
+{
+    const struct vfs v = walk_vfs(w);
+    struct vfs_place p;
+    bool is_renamed;
+    TRY(vfs_remove(&v, path, is_directory, &p));
+    TRY(check_writable(w));
+    TRY(orphans_adopt(name_at(&p), node_at(&p), w->client.who, &is_renamed));
+    return is_renamed ? E_OK : changes_remove(name_at(&p), node_at(&p), w->client.who);
+}
+
+err_t paths_remove(struct walk *w, const struct vfs_path *path, bool is_directory)
+{
+    RETURN_AFTER_RETRIES(w, FROM_CACHE, try_remove(w, path, is_directory))
+}
+
+/* The server cannot refuse to replace a name, nor exchange two. Programs fall back after EINVAL, as on Linux. */
+static err_t try_rename(struct walk *w, const struct vfs_path *from, const struct vfs_path *to, uint32_t flags)
+{
+    const struct vfs v = walk_vfs(w);
+    struct vfs_pair pair;
+    bool is_renamed = false;
+    TRY(vfs_rename(&v, from, to, flags, &pair));
+    TRY(check_writable(w));
+    if (flags || pair.is_same)
+        return flags ? E_INVALID : E_OK;
+    struct node *node = node_at(&pair.from), *replaced = pair.to.exists ? node_at(&pair.to) : NULL;
+    if (node->orphan)
+        return E_BUSY;
+    err_t err = replaced ? orphans_adopt(name_at(&pair.to), replaced, w->client.who, &is_renamed) : E_OK;
+    if (err && err != E_NO_ENTRY)
+        return err;
+    err = changes_rename(name_at(&pair.from), node, name_at(&pair.to), is_renamed ? NULL : replaced, w->client.who);
+    if (err && is_renamed)
+        orphans_restore(replaced, name_at(&pair.to));
+    return err;
+}
+
+/* A wrong guess about the old name would put the wrong file under the new one in the cache. */
+err_t paths_rename(struct walk *w, const struct vfs_path *from, const struct vfs_path *to, uint32_t flags)
+{
+    RETURN_AFTER_RETRIES(w, FOR_OPENING, try_rename(w, from, to, flags))
+}
+
+static err_t try_link(struct walk *w, const struct vfs_path *from, const struct vfs_path *to)
+{
+    const struct vfs v = walk_vfs(w);
+    struct vfs_pair pair;
+    TRY(vfs_link(&v, from, to, &pair));
+    TRY(check_writable(w));
+    TRY(writes_flush(node_at(&pair.from)));
+    return changes_link(node_at(&pair.from), name_at(&pair.to), w->client.who);
+}
+
+err_t paths_link(struct walk *w, const struct vfs_path *from,
+                 const struct vfs_path *to){RETURN_AFTER_RETRIES(w, FOR_OPENING, try_link(w, from, to))}
+
+err_t paths_link_file(struct walk *w, const struct opened *file, const struct vfs_path *to)
+{
+    const struct vfs v = walk_vfs(w);
+    struct vfs_node node;
+    struct vfs_place p;
+    w->freshness = LAST_FRESH;
+    if (!file)
+        return vfs_link_foreign(&v, to);
+    TRY(v.ops->describe(&v, id_of_node(file->node), &node));
+    TRY(vfs_link_file(&v, &node, !file->node->orphan, file->flags, to, &p));
+    TRY(check_writable(w));
+    return changes_link(file->node, name_at(&p), w->client.who);
+}
+
+static err_t try_change(struct walk *w, const struct vfs_path *path, uint32_t which, struct file_attributes values)
+{
+    struct node *node;
+    TRY(try_find(w, path, &node));
+    TRY(check_writable(w));
+    return file_change_attributes(node, &w->client, which, values);
+}
+
+err_t paths_change(struct walk *w, const struct vfs_path *path, uint32_t which, struct file_attributes values)
+{
+    RETURN_AFTER_RETRIES(w, FROM_CACHE, try_change(w, path, which, values))
+}

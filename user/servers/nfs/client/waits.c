@@ -1,0 +1,89 @@
+#include "waits.h"
+
+#include <base/assert.h>
+#include <time.h>
+
+static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
+static _Thread_local const struct caller *current;
+static _Thread_local void (*before_blocking)(void);
+
+void client_enter(void)
+{
+    pthread_mutex_lock(&mutex);
+}
+
+void client_leave(void)
+{
+    pthread_mutex_unlock(&mutex);
+}
+
+void client_before_blocking(void (*action)(void))
+{
+    before_blocking = action;
+}
+
+void client_will_block(void)
+{
+    void (*action)(void) = before_blocking;
+    before_blocking = NULL;
+    if (action)
+        action();
+}
+
+const struct caller *client_work_for(const struct caller *caller)
+{
+    const struct caller *previous = current;
+    current = caller;
+    return previous;
+}
+
+static bool times_out(pthread_cond_t *event, uint64_t ns)
+{
+    struct timespec at;
+    client_will_block();
+    clock_gettime(CLOCK_REALTIME, &at);
+    ns += (uint64_t)at.tv_nsec;
+    at = (struct timespec){at.tv_sec + (time_t)(ns / SECOND), (long)(ns % SECOND)};
+    return pthread_cond_timedwait(event, &mutex, &at) != 0;
+}
+
+static err_t check_caller(void)
+{
+    return !current || current->is_waiting(current) ? E_OK : E_INTERRUPTED;
+}
+
+err_t client_wait(pthread_cond_t *event)
+{
+    if (current)
+        return times_out(event, SECOND) ? check_caller() : E_OK;
+    client_will_block();
+    pthread_cond_wait(event, &mutex);
+    return E_OK;
+}
+
+err_t client_pause(pthread_cond_t *event, uint64_t ns)
+{
+    (void)times_out(event, ns);
+    return check_caller();
+}
+
+void gate_init(struct gate *g)
+{
+    g->is_closed = false;
+    pthread_cond_init(&g->opened, NULL);
+}
+
+err_t gate_enter(struct gate *g)
+{
+    while (g->is_closed)
+        TRY(client_wait(&g->opened));
+    g->is_closed = true;
+    return E_OK;
+}
+
+void gate_leave(struct gate *g)
+{
+    ASSERT(g->is_closed);
+    g->is_closed = false;
+    pthread_cond_broadcast(&g->opened);
+}

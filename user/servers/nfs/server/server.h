@@ -1,0 +1,46 @@
+/* Between the files that connect the NFS client to Shoal. Handlers run with the client's mutex. */
+#pragma once
+
+#include <idl/direct_read.h>
+#include <idl/file.h>
+#include <mounts/record.h>
+#include <os/syscall.h>
+#include <vfs/serve.h>
+
+#include "client/host.h"
+#include "client/paths.h"
+
+/* A thread that serves requests. */
+struct worker {
+    struct caller caller;
+    struct request *request;
+    uint64_t deadline;   /* of the request's waits */
+    struct opened *file; /* of a request of file.msg */
+    struct walk walk;    /* of a request for a path */
+    uint32_t bind;       /* OPEN_BIND_BITS, which it passes on to what it opens */
+    _Alignas(8) char scratch[IPC_LENT_MAX];
+};
+
+static inline struct worker *worker_of(const struct request *r)
+{
+    return r->server->context;
+}
+
+/* main.c */
+extern const struct mount_record *the_record;
+extern handle_t server_endpoint;
+extern uint64_t node_memory_bytes;
+extern char mount_path[sizeof NET_DIRECTORY + NET_MOUNT_NAME_MAX + 1];
+
+/* site.c */
+err_t site_identity(uint32_t user, const struct identity **who_out);
+
+/* serve_paths.c, serve_files.c */
+extern const struct names_server path_handlers;
+extern const struct file_server file_handlers;
+
+/* pages.c */
+extern const struct direct_read_server direct_read_handlers;
+err_t serve_memory(struct request *r, const struct file_memory_in *in, struct file_memory_out *out);
+/* Blocks. Writes the stores of all shared mappings back. */
+void mappings_flush(void);
