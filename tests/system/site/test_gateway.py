@@ -67,7 +67,7 @@ def test_nodes_reach_the_site_and_the_site_reaches_only_the_forwarded_ports(site
     server = site.serve(*GATEWAY)
     assert "nothing outside" not in server.text and "gateway: warning" not in server.text
     assert reaches_site(node) and node.resolve("mirror.site.test") == OUTSIDE
-    assert int(node.call(OUTSIDE, 80, source_port=701).split()[-1]) >= 1024
+    assert int(node.call(OUTSIDE, 80, source_port=701).split()[-1]) < 1024 <= int(node.call(OUTSIDE, 80).split()[-1])
     assert site.outside.call(UPLINK, 2222) == "refused"
     site.announce(node)
     assert until(lambda: site.outside.call(UPLINK, 2222).startswith(f"{SHOAL} node1 {OUTSIDE} "))

@@ -53,8 +53,8 @@ def _recorded() -> set[str]:
 
 
 def _table(plan: Plan, target: str, were_off: set[str]) -> str:
-    """An NFS server believes the user id in a request from a port below 1024. Any account of a node can bind such a
-    port, and after NAT the request would come from this host. So NAT never uses those ports."""
+    """An NFS server believes the user id in a request from a port below 1024, which only a node's admin role can send.
+    Linux's NAT maps such a port to another below 1024, and any other port to one above."""
     outward = f'iifname "{plan.interface}" oifname "{plan.uplink}"'
     leaving = f'ip saddr {plan.subnet} oifname "{plan.uplink}"'
     names = ", ".join(f'"{name}"' for name in sorted(were_off))
@@ -68,7 +68,6 @@ def _table(plan: Plan, target: str, were_off: set[str]) -> str:
         "chain prerouting { type nat hook prerouting priority dstnat - 1;", *forwards, "}",
         "chain postrouting { type nat hook postrouting priority srcnat - 1;",
         f"{leaving} fib saddr type local return",
-        f"{leaving} meta l4proto {{ tcp, udp }} masquerade to :1024-65535",
         f"{leaving} masquerade",
         "}",
         "chain forward { type filter hook forward priority filter;",
