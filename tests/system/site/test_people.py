@@ -34,7 +34,8 @@ class Site:
         (self.folder / "passwd").write_text(passwd)
         (self.folder / "group").write_text(group)
         script = SCRIPT.replace("/etc/ssh/keys", str(self.keys)).replace("--prune", f"--prune {options}")
-        return run("sh", "-c", f'getent() {{ cat "$1"; }}; ssh() {{ command ssh -F ssh_config "$@"; }}\n{script}', cwd=self.folder)
+        functions = 'getent() { cat "$1"; }; ssh() { command ssh -F ssh_config "$@"; }\n'
+        return run("sh", "-c", functions + script, cwd=self.folder)
 
     def login(self, name, command):
         return run(*self.alice.ssh[:-1], f"{name}@127.0.0.1", command)
@@ -59,7 +60,8 @@ def test_an_imported_account_logs_in_and_is_listed(cluster, site):
     assert ok(site.login("alice", "id -Gn; pwd; stat -c '%U %a' .")) == "alice lab\n/data/home/alice\nalice 700\n"
     assert site.login("bob", "true").returncode == 255
     listed = site_ids(cluster)
-    assert [(a["name"], a["site_uid"], a["site_gid"]) for a in listed["accounts"]] == [("alice", 1001, 2000), ("bob", 1400000002, 100)]
+    ids = [(account["name"], account["site_uid"], account["site_gid"]) for account in listed["accounts"]]
+    assert ids == [("alice", 1001, 2000), ("bob", 1400000002, 100)]
     api = Api(cluster)
     assert api("GET", "/v1/site-ids") == listed == json.loads(ok(site.login("alice", "access site list --json")))
     assert [c["site_uid"] for c in api("GET", "/v1/credentials") if c["name"] == "alice"] == [1001]
@@ -97,7 +99,8 @@ def test_a_new_home_a_new_name_and_a_removal(cluster, site):
     os.rename(site.keys / "alice", site.keys / "asmith")
     assert site.imports("--apply", **renamed).returncode == 3
     assert ok(site.imports("--apply --rename", **renamed)) == "rename account alice to asmith\nMade these changes.\n"
-    assert ok(site.login("asmith", "id -un; id -gn; pwd; cat notes /data/home/alice/notes")) == "asmith\nasmith\n/data/home/asmith\nkept\nkept\n"
+    assert ok(site.login("asmith", "id -un; id -gn; pwd")) == "asmith\nasmith\n/data/home/asmith\n"
+    assert ok(site.login("asmith", "cat notes /data/home/alice/notes")) == "kept\nkept\n"
     assert site.login("alice", "true").returncode == 255
     ok(site.imports("--apply --homes /home=/net/home", **renamed))
     assert ok(site.login("asmith+rescue", "echo $HOME")) == "/net/home/asmith\n"

@@ -23,7 +23,8 @@ void *must(void *allocated)
 void *grown(void *array, size_t count, size_t element_bytes)
 {
     const bool is_full = (count & (count - 1)) == 0;
-    return is_full ? must(realloc(array, (count ? 2 * count : 1) * element_bytes)) : array;
+    const size_t capacity = count ? 2 * count : 1;
+    return is_full ? must(realloc(array, capacity * element_bytes)) : array;
 }
 
 /* Whoever writes these files can log in as anybody. */
