@@ -31,6 +31,7 @@ SUBJECTS := $(sort $(patsubst LONG_TESTS_%,%,$(filter LONG_TESTS_%,$(.VARIABLES)
 # user/lib or user/servers: it would hide a new component.
 TESTS_BY_PATH := \
   docs/guide/recipes.md=recipes \
+  docs/guide/laptop.md,docs/operations/site-accounts.md=site \
   docs/guide/debugging.md=debugging \
   README.md,docs/guide/%,docs/programming/%=manual \
   %.md,docs/%,LICENSE,.clang-format,.clang-tidy,.editorconfig,.gitignore=
@@ -95,6 +96,7 @@ TESTS_BY_PATH += \
 
 # Access to a cluster, and its operation.
 TESTS_BY_PATH += \
+  user/servers/access/import/%=host,site \
   user/servers/access/%,user/bin/login/%=units,access \
   user/servers/node/%=units,operations,cluster \
   user/servers/supervisor/%,user/servers/console/%,user/lib/bundle/%=test,boot,programs \
