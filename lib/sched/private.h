@@ -136,6 +136,17 @@ bool ranks_carry_over(const struct sched *s, const struct sched_job *job, const 
 void freeze_review(struct sched *s, struct sched_job *job);
 bool freeze_reason(const struct sched_job *job, char *to, uint32_t capacity); /* false: no task is frozen */
 
+/* mail.c. Call each before the change is stored. */
+void mail_task_begins(struct sched *s, struct sched_task *task); /* before it is placed */
+void mail_allocation_ends(struct sched *s, struct sched_task *task);
+void mail_task_requeued(struct sched *s, struct sched_task *task);
+void mail_task_retires(struct sched *s, struct sched_task *task, bool has_failed);
+void mail_job_finishes(struct sched *s, struct sched_job *job);
+void mail_review(struct sched *s, struct sched_job *job);
+
+/* mail_queue.c */
+void notice_queue(struct sched *s, struct sched_owner *owner, struct mail_notice notice);
+
 /* deadline.c */
 bool deadline_admits(const struct sched *s, const struct sched_spec *spec, char refusal[JOB_TEXT_MAX + 1]);
 void deadline_review(struct sched *s, struct sched_job *job);
@@ -188,6 +199,7 @@ void store_retry(struct sched *s, const struct sched_job *job, const struct sche
 void store_kept(struct sched *s, const struct sched_job *job, const struct sched_version *version);
 /* In one batch with the next change of a task. 0 bytes delete it. */
 void store_attempt(struct sched *s, const struct sched_attempt *kept, const void *value, uint32_t bytes);
+void store_notice(struct sched *s, uint64_t serial, uint32_t user, const void *value, uint32_t bytes);
 void erase_kept(struct sched *s, const struct sched_job *job, uint32_t number);
 void promote_successor(struct sched *s, struct sched_task *replaced); /* frees `replaced` */
 void erase_task(struct sched *s, struct sched_task *task);            /* with its job's counters; frees it */

@@ -39,6 +39,7 @@ void job_finish_if_done(struct sched *s, struct sched_job *job)
     bool endless = (!job->count || job->periodic) && !job->stopped;
     if (job->finished || job->allocated || job->waiting || job_pending(job) || endless)
         return;
+    mail_job_finishes(s, job);
     job->finished = true;
     job->suspended = job->force = false;
     job->finished_s = s->now_s;

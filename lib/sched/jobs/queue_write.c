@@ -7,7 +7,7 @@
 static bool is_brief(char tag)
 {
     return tag == SCHED_NAME || tag == SCHED_TITLE || tag == SCHED_NOTE || tag == SCHED_INDICES || tag == SCHED_CRON ||
-           tag == SCHED_PARTITION || tag == SCHED_LICENSES || tag == SCHED_RANKS;
+           tag == SCHED_PARTITION || tag == SCHED_LICENSES || tag == SCHED_RANKS || tag == SCHED_MAIL_USERS;
 }
 
 uint32_t sched_brief_encode(const struct sched_job *job, uint8_t to[JOB_SPEC_MAX])

@@ -43,6 +43,8 @@ void task_allocate_unstored(struct sched *s, struct sched_task *task, uint32_t n
         task->row.count = task->job->count;
     if (!task_is_saved(task) || !kept_find(task->job, task->row.version))
         task->row.version = task->job->version;
+    if (!continues)
+        mail_task_begins(s, task);
     task_place(s, task, node, ++task->job->allocations);
     task->row.flags |= continues ? TASK_RESUMING : 0;
     task->row.attempt += !continues;
@@ -68,6 +70,7 @@ void task_request_stop(struct sched *s, struct sched_task *task, enum task_stop 
 
 static void requeue(struct sched *s, struct sched_task *task, uint64_t delay_ms)
 {
+    mail_task_requeued(s, task);
     attempt_keep(s, task, ATTEMPT_REPEATED);
     task->due_ms = s->now_ms + delay_ms;
     task_set_state(s, task, TASK_WAITING);
@@ -80,6 +83,7 @@ static void retire(struct sched *s, struct sched_task *task, bool failed)
 {
     struct sched_job *job = task->job;
     bool queued = archive_attempt(s, task, task_outcome(task));
+    mail_task_retires(s, task, failed);
     s->dependency_news |= job->has_rank_dependents;
     if (task->move)
         moves_forget(&task->move->row);
@@ -197,6 +201,7 @@ void task_note_end(struct sched *s, struct sched_task *task, uint32_t cause, uin
     task->row.code = code;
     if (!task->usage.ended_ms)
         task->usage.ended_ms = s->now_s * 1000;
+    mail_allocation_ends(s, task);
     job->cpu_ms += task->usage.cpu_ms;
     if (task->usage.peak_bytes > job->peak_bytes)
         job->peak_bytes = task->usage.peak_bytes;

@@ -272,6 +272,8 @@ static void review_jobs(struct sched *s)
     for (uint32_t i = s->queue_count; i--;) {
         struct sched_job *job = s->queue[i];
         kept_review(s, job);
+        if (job->spec.mail_types)
+            mail_review(s, job);
         s->dependency_news |= job->delayed_until_s && job->delayed_until_s <= s->now_s;
         if (job->has_own_specs)
             freeze_review(s, job);

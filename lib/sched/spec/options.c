@@ -4,6 +4,7 @@
 #include <sched/dependency.h>
 #include <sched/indices.h>
 #include <sched/licenses.h>
+#include <sched/mail.h>
 #include <sched/node_ranges.h>
 #include <string.h>
 
@@ -574,6 +575,16 @@ static bool set_rerun_lost(struct sched_draft *d, const char *value)
     return read_switch(value, &d->spec.rerun_lost);
 }
 
+static bool set_mail_type(struct sched_draft *d, const char *value)
+{
+    return sched_mail_types_read(value, &d->spec.mail_types);
+}
+
+static bool set_mail_user(struct sched_draft *d, const char *value)
+{
+    return sched_mail_users_are_valid(value) && sched_draft_add(d, SCHED_MAIL_USERS, value);
+}
+
 static const struct option {
     const char *key;
     bool (*set)(struct sched_draft *d, const char *value);
@@ -643,6 +654,8 @@ static const struct option {
     {"nodes", set_nodes, false, "a number from 1 to 1000, or a range such as 2-8"},
     {"exclusive", set_exclusive, false, "yes or no"},
     {"rerun-lost", set_rerun_lost, false, "yes or no"},
+    {"mail-type", set_mail_type, false, "types such as begin, end, fail or all with commas between them, or none"},
+    {"mail-user", set_mail_user, false, "up to 8 mail addresses with commas between them"},
     {"command", sched_draft_command, false, "a program and its arguments"},
 };
 

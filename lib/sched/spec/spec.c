@@ -2,6 +2,7 @@
 #include <base/format.h>
 #include <sched/container.h>
 #include <sched/dependency.h>
+#include <sched/mail.h>
 #include <sched/node_ranges.h>
 #include <sched/ranks.h>
 #include <wire/wire.h>
@@ -94,6 +95,8 @@ static bool item_is_valid(char tag, const char *text)
         return !sched_volume_read(text, &(struct sched_volume){0});
     case SCHED_PORT:
         return sched_ports_read(text, &(struct sched_ports){0});
+    case SCHED_MAIL_USERS:
+        return sched_mail_users_are_valid(text);
     default:
         return true;
     }
@@ -212,6 +215,8 @@ static uint32_t level_of_tag(char tag)
         return LEVEL_PLANNING;
     case SCHED_PREFERRED:
         return LEVEL_MANY_NODES;
+    case SCHED_MAIL_USERS:
+        return LEVEL_MAIL;
     default:
         return SCHED_LEVEL_UNKNOWN;
     }

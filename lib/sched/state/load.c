@@ -169,6 +169,8 @@ static bool load_record(struct sched *s, const char *key, const void *value, uin
         return job && load_staged_version(s, job, value, bytes);
     case 'l':
         return job && load_kept(s, job, rank, value, bytes);
+    case 'm':
+        return sched_count_notice(s, key);
     case 'r':
         return job && load_retry(s, job, rank, value, bytes);
     case 'n':

@@ -89,13 +89,17 @@ static void put_counters(struct sched *s, const struct sched_job *job)
 {
     uint8_t value[ROW_BYTES];
     struct wire_writer w = wire_writer(value, sizeof value);
-    wire_put_u8(&w, row_version(s, job));
+    const uint8_t version = job->spec.mail_types ? TALLY_VERSION : row_version(s, job);
+    wire_put_u8(&w, version);
     JOB_FIELDS(PUT)
-    if (row_version(s, job) >= ROW_VERSION) {
+    if (version >= ROW_VERSION) {
         JOB_FIELDS_2(PUT)
     }
-    if (job->spec.movable) {
+    if (version >= MOVE_VERSION) {
         JOB_FIELDS_3(PUT)
+    }
+    if (version >= TALLY_VERSION) {
+        JOB_FIELDS_4(PUT)
     }
     end_value(s, record_key('s', job->id, 0), &w);
 }
@@ -181,6 +185,12 @@ void store_attempt(struct sched *s, const struct sched_attempt *kept, const void
 {
     begin_atomic(s, 4, bytes + ROW_BYTES + TASK_BYTES + MOVE_BYTES);
     batch_set(&s->batch, record_key('v', kept->job, kept->number), value, bytes);
+}
+
+void store_notice(struct sched *s, uint64_t serial, uint32_t user, const void *value, uint32_t bytes)
+{
+    begin_atomic(s, 4, bytes + ROW_BYTES + TASK_BYTES + MOVE_BYTES); /* as a rule, the change then shares the batch */
+    batch_set(&s->batch, record_key('m', serial, user), value, bytes);
 }
 
 void store_job(struct sched *s, const struct sched_job *job)

@@ -6,7 +6,7 @@
 
 static bool has_rank(char kind)
 {
-    return kind == 'l' || kind == 'r' || kind == 't' || kind == 'u' || kind == 'v';
+    return kind == 'l' || kind == 'm' || kind == 'r' || kind == 't' || kind == 'u' || kind == 'v';
 }
 
 struct sched_record record_key(char kind, uint64_t id, uint32_t rank)
@@ -50,10 +50,13 @@ bool record_counters_read(const void *value, uint32_t bytes, struct sched_job *j
     if (version >= ROW_VERSION) {
         JOB_FIELDS_2(GET)
     }
-    if (version == MOVE_VERSION) {
+    if (version >= MOVE_VERSION) {
         JOB_FIELDS_3(GET)
     }
-    return version >= RECORD_VERSION && version <= MOVE_VERSION && wire_done(&r) && job->count <= JOB_TASKS_MAX &&
+    if (version >= TALLY_VERSION) {
+        JOB_FIELDS_4(GET)
+    }
+    return version >= RECORD_VERSION && version <= TALLY_VERSION && wire_done(&r) && job->count <= JOB_TASKS_MAX &&
            job->next_rank <= job->count && (uint64_t)job->succeeded + job->failed <= job->next_rank;
 }
 

@@ -9,6 +9,7 @@
  *     j/ID        a specification
  *     k/ID        during an update, the new specification
  *     l/ID.NUMBER from LEVEL_KEPT_SPECS on: an earlier specification that started tasks keep; see kept.c
+ *     m/NUMBER.USER from LEVEL_MAIL on: a notice that waits to be mailed; see mail_queue.c
  *     n/NODE      a node's size and labels
  *     p/NUMBER    from LEVEL_RECOVERY on: a partition; see partitions.c
  *     r/ID.RANK   a bit for each rank from RANK on that `job retry` has queued
@@ -27,7 +28,9 @@
  * A task gets it when it is placed, so that its end needs no space.
  *
  * Version 6 appends the high byte of a move's target to version 5. Only a task whose target needs it has it, so no
- * cluster below LEVEL_MANY_NODES does. */
+ * cluster below LEVEL_MANY_NODES does.
+ *
+ * Version 4 of `s` appends the tally to version 3. Only a job that asks for mail has it, so none below LEVEL_MAIL. */
 #pragma once
 
 #include <wire/wire.h>
@@ -42,8 +45,9 @@
 #define REACH_VERSION  4u
 #define START_VERSION  5u
 #define TARGET_VERSION 6u
+#define TALLY_VERSION  4u /* of counters */
 #define HEAD_BYTES     17u
-#define ROW_BYTES      108u /* a job's counters */
+#define ROW_BYTES      114u /* a job's counters */
 #define TASK_BYTES     58u
 #define MOVE_BYTES     74u /* that versions 3, 4 and 6 add to a task */
 #define RETRY_BYTES    (1u + JOB_RETRY_RANKS / 8)
@@ -85,6 +89,10 @@ _Static_assert(JOB_SPEC_MAX + ROW_BYTES + HEAD_BYTES + 3 * SCHED_RECORD_BYTES <=
     FIELD(16, job->versions) FIELD(8, job->update) FIELD(8, job->archived) FIELD(8, job->retried)
 #define TASK_FIELDS_2(FIELD) FIELD(8, task->row.flags) FIELD(8, task->evictions)
 #define JOB_FIELDS_3(FIELD)  FIELD(8, job->suspended) FIELD(8, job->force)
+#define JOB_FIELDS_4(FIELD)                                                                                            \
+    FIELD(8, job->tally.highest.state)                                                                                 \
+    FIELD(8, job->tally.highest.status)                                                                                \
+    FIELD(8, job->tally.highest.signal) FIELD(8, job->tally.lowest_status) FIELD(16, job->tally.told)
 #define TASK_FIELDS_3(FIELD)                                                                                           \
     FIELD(64, move->checkpoint)                                                                                        \
     FIELD(64, move->previous)                                                                                          \

@@ -116,6 +116,12 @@ err_t cluster_get(handle_t service, uint64_t deadline, const char *key, uint64_t
     return exists(key) ? E_OK : E_NOT_FOUND;
 }
 
+err_t cluster_get_local(handle_t service, uint64_t deadline, const char *key, uint64_t *revision_out, void *value_out,
+                        uint32_t value_room, uint32_t *value_length_out)
+{
+    return cluster_get(service, deadline, key, revision_out, value_out, value_room, value_length_out);
+}
+
 /* Returns how many keys the steps add. */
 static int take_steps(const uint8_t *at, const uint8_t *end, bool applies, uint32_t *held_out)
 {

@@ -16,6 +16,7 @@
 #include <images/start.h>
 #include <images/store.h>
 #include <os/account.h>
+#include <os/account_site.h>
 #include <os/spawn.h>
 #include <os/startup.h>
 #include <shoal/cluster.h>
@@ -327,6 +328,7 @@ err_t __wrap_file_memory(CALL, uint32_t flags, uint64_t first, uint64_t length, 
                          uint64_t *offset_out, uint64_t *bytes_out) { return E_NOT_SUPPORTED; }
 err_t os_account_name(handle_t service, uint32_t user, char name_out[ACCOUNT_NAME_MAX + 1]) { return E_NOT_FOUND; }
 err_t os_account_id(handle_t service, const char *name, uint32_t *user_out) { return E_NOT_FOUND; }
+void os_account_home(handle_t cluster, uint32_t user, const char *name, char home_out[ACCOUNT_HOME_BYTES]) { abort(); }
 handle_t shoal_cluster(void) { return HANDLE_NONE; }
 bool os_account_is_removed(handle_t cluster, uint32_t user) { return false; }
 uint32_t os_account(void) { return 0; }

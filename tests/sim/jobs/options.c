@@ -74,6 +74,8 @@ static const struct sample {
     {"nodes", {"2"}},
     {"exclusive", {"yes", "no"}},
     {"rerun-lost", {"yes", "no"}},
+    {"mail-type", {"all", "all,array_tasks,time_limit_50", "none"}},
+    {"mail-user", {"a", "a@example.org,b"}},
     {"command", {"one", "two"}},
 };
 

@@ -14,6 +14,8 @@ int terminal_main(int argc, char **argv); /* runs argv in a new session on the t
 int rc_main(int argc, char **argv);       /* runs ~/.ssh/rc, and then argv */
 int lease_main(int argc, char **argv);
 int self_service_main(int argc, char **argv);
+int mail_main(int argc, char **argv);
+int sender_main(int argc, char **argv);
 int request_main(int argc, char **argv); /* answers one HTTP request for the HTTPS server */
 int https_main(int argc, char **argv);   /* descriptor 0 is the first connection */
 int ssh_main(int argc, char **argv);     /* descriptor 0 is the connection */

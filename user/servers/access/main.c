@@ -1,5 +1,6 @@
 /* Chooses the part of bin/access that this process runs. */
 #include "access.h"
+#include "mail/sender.h"
 
 #include <string.h>
 
@@ -20,6 +21,8 @@ int main(int argc, char **argv)
         {"import", import_main},
         {"--self-service", self_service_main},
         {"--rc", rc_main},
+        {"mail", mail_main},
+        {SENDER_OPTION, sender_main},
     };
     for (size_t i = 0; argc > 1 && i < COUNT_OF(parts); i++)
         if (strcmp(argv[1], parts[i].option) == 0)

@@ -9,6 +9,7 @@
 #include <abi/loss.h>
 #include <abi/move.h>
 #include <sched/large.h>
+#include <sched/mail.h>
 #include <sched/place.h>
 #include <sched/ranks.h>
 
@@ -49,6 +50,8 @@ struct sched_host {
     void (*checkpoint_event)(uint32_t node, const char *text);
     bool (*is_removed)(uint32_t classes);                       /* the account of a job's submitter. NULL: none is */
     void (*share_refused)(uint32_t user, const char *resource); /* NULL: there are no events */
+    bool (*has_mail_relay)(void);                               /* NULL: there is no mail */
+    int (*task_status)(const struct task_row *task);            /* for mail; see sched_outcome_of() */
 };
 
 /* How far an ended task or a finished job has come on its way into the history. */
@@ -110,6 +113,8 @@ struct sched_task {
     uint64_t ready_ms;     /* when it last started or became healthy */
     uint64_t memory_bytes; /* as last measured */
     struct task_usage usage;
+    uint64_t earlier_ms; /* for mail: how long this attempt has run in earlier allocations */
+    uint16_t told;       /* with MAIL_ARRAY_TASKS: as in struct sched_tally */
 };
 
 /* What only a large specification has; see parts.c. */
@@ -168,6 +173,8 @@ struct sched_owner {
     uint64_t millicores, memory_bytes;
     uint32_t running, running_batch, jobs;
     uint32_t overdue_events; /* its part of the scheduler's */
+    uint32_t notices;        /* likewise */
+    bool has_overflow_notice;
     uint64_t stored_ms;
     bool has_changed;
 };
@@ -257,6 +264,13 @@ struct sched_ranks {
     enum job_wait_cause gate; /* that of `first_gated`, if no rank can start */
 };
 
+/* What a job's mail needs to know of its past; see jobs/mail.c. It is stored only while the job asks for mail. */
+struct sched_tally {
+    struct sched_outcome highest; /* each field by itself, of the ranks that have failed */
+    uint8_t lowest_status;
+    uint16_t told; /* the mail types that must not be sent again */
+};
+
 /* The record of a job that could not be loaded. */
 enum sched_damage { DAMAGE_NONE, DAMAGE_SPEC, DAMAGE_COUNTERS };
 
@@ -274,6 +288,7 @@ struct sched_job {
     uint8_t update;             /* enum job_update */
     bool archived, retried;
     bool suspended, force; /* of a movable job; `force` as in struct move_row */
+    struct sched_tally tally;
     /* Not stored: */
     uint32_t allocated, waiting, ended; /* its rows */
     uint64_t awaits;                    /* id of an unfinished dependency */
@@ -355,6 +370,7 @@ struct sched {
     uint64_t position;
     uint64_t full_until_ms; /* a commit has found the tables full */
     uint64_t last_serial;
+    uint64_t last_notice; /* its serial number */
     /* sched_clear() resets everything from here on. */
     err_t error;
     uint64_t last_id;
@@ -364,6 +380,7 @@ struct sched {
     uint32_t finishes;       /* counts jobs that finish */
     uint32_t garbage;        /* counts events after which stored inputs or logs may be unused */
     uint32_t unarchived;     /* ended tasks whose rows the history still needs */
+    uint32_t notices;        /* at most this many are in the mail queue */
     uint64_t cron_s;         /* when periodic jobs were last checked */
     bool archive_news;       /* sched_archive_begin() has work */
     bool dependency_news;    /* a job has started or finished, or a rank has failed, since the last check */
@@ -515,6 +532,12 @@ static inline bool sched_keeps_history(const struct sched *s)
 {
     return s->level >= SCHED_LEVEL_HISTORY && s->host.archive_job;
 }
+
+/* ---- the mail queue: to recount it, the host calls the first after a commit, and the second for each key ---- */
+
+void sched_forget_notices(struct sched *s);
+/* False: it is no key of a notice, or s->error is set. */
+bool sched_count_notice(struct sched *s, const char *key);
 
 /* ---- queries ---- */
 

@@ -73,6 +73,9 @@ enum { SCHED_LICENSES = 'C' };
 /* From LEVEL_MANY_NODES on: the nodes above NODES_MAX that belong to `preferred`; see <sched/node_ranges.h>. */
 enum { SCHED_PREFERRED = 'H' };
 
+/* From LEVEL_MAIL on: who gets mail instead of the owner; see <sched/mail.h>. */
+enum { SCHED_MAIL_USERS = 'M' };
+
 static inline bool sched_tag_is_dependency(char tag)
 {
     return tag == SCHED_AFTER || tag == SCHED_AFTER_ANY || tag == SCHED_AFTER_START || tag == SCHED_AFTER_FAILURE ||
@@ -91,6 +94,7 @@ enum sched_hold { SCHED_HOLD_NONE, SCHED_HOLD_OWNER, SCHED_HOLD_ADMIN };
 /* Optional numbers: NUMBER(key, member, format level). Each that is not 0 is stored ahead of the items,
  * as an item with the tag '#', the key and decimal digits. */
 #define SCHED_NUMBERS(NUMBER)                                                                                          \
+    NUMBER('l', mail_types, LEVEL_MAIL)                                                                                \
     NUMBER('z', scratch_mib, LEVEL_KEPT_SPECS)                                                                         \
     NUMBER('j', min_nodes, LEVEL_JOB_RANGES)                                                                           \
     NUMBER('J', max_nodes, LEVEL_JOB_RANGES)                                                                           \
@@ -179,6 +183,7 @@ struct sched_spec {
     uint32_t health_interval_ms;       /* this and the next two: 0 is the default */
     uint32_t health_timeout_ms, health_retries;
     uint32_t from_image; /* a bit for each setting that the image has supplied */
+    uint32_t mail_types; /* enum mail_type */
     uint32_t items_bytes;
     const char *prefix, *items;
     const struct sched_item_index *index; /* may be NULL */

@@ -9,8 +9,9 @@ static bool set_job_option(struct run_flags *flags, const char *key, const char 
         "cron",           "grace",   "health",     "health-wait", "overlap",         "movable",
         "checkpoint",     "undo",    "port",       "stop-signal", "health-interval", "health-timeout",
         "health-retries", "scratch", "min-timeout"};
-    static const char *const batch_only[] = {"inherit-env", "env-file", "input",   "output",    "error",     "append",
-                                             "title",       "note",     "indices", "exclusive", "rerun-lost"};
+    static const char *const batch_only[] = {"inherit-env", "env-file",  "input",    "output",  "error",
+                                             "append",      "title",     "note",     "indices", "exclusive",
+                                             "rerun-lost",  "mail-type", "mail-user"};
     for (size_t i = 0; i < sizeof batch_only / sizeof batch_only[0]; i++)
         if (strcasecmp(key, batch_only[i]) == 0)
             flags->job_only = batch_only[i];

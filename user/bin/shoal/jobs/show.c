@@ -1,6 +1,7 @@
 /* job list, job show, job attempts and job logs. */
 #include <control/moves.h>
 #include <control/overdue.h>
+#include <sched/mail.h>
 #include <sched/ranks.h>
 #include <time.h>
 
@@ -221,6 +222,9 @@ static void show_arrays_and_services(const struct job_summary *job, const struct
     print_if_set("cron", sched_item_next(spec, SCHED_CRON, NULL));
     print_if_set("licenses", sched_item_next(spec, SCHED_LICENSES, NULL));
     print_if_set("partition", sched_item_next(spec, SCHED_PARTITION, NULL));
+    print_if_set("mail-type",
+                 spec->mail_types ? sched_mail_types_text(spec->mail_types, (char[MAIL_TYPES_BYTES]){0}) : NULL);
+    print_if_set("mail-user", sched_item_next(spec, SCHED_MAIL_USERS, NULL));
     print_if_set("hold", spec->hold ? "yes" : NULL);
     print_time("begin", spec->begin_s);
     print_time("deadline", sched_deadline_s(spec));

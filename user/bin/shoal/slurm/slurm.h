@@ -125,7 +125,8 @@ struct slurm_request {
     const char *mem, *mem_per_cpu, *min_cpus, *node_list, *nodes, *tasks, *tasks_per_node, *partition, *qos, *signal;
     const char *time, *wckey, *input, *output, *error, *open_mode, *tmp;
     const char *licenses;
-    uint32_t immediate_s; /* 0: it waits without a limit */
+    const char *mail_types, *mail_users; /* the first has each use of its option, with MAIL_USE_SEPARATOR before it */
+    uint32_t immediate_s;                /* 0: it waits without a limit */
     bool is_exclusive, is_held, is_quiet, overcommits, uses_min_nodes;
 };
 extern struct slurm_request request;
@@ -149,6 +150,13 @@ void request_add_dependencies(struct sched_draft *draft, const char *list, const
 void request_add_begin(struct sched_draft *draft, const char *text);
 /* Waits for an interactive allocation, and sets its variables. */
 void request_allocate(const char *program, const char *default_name);
+
+/* ---- mail.c ---- */
+
+#define MAIL_USE_SEPARATOR "\n"
+
+void mail_translate(struct sched_draft *draft);
+void mail_warn_of_options(const char *cause);
 
 /* ---- shape.c ---- */
 

@@ -8,6 +8,7 @@
 #include <control/running_nodes.h>
 #include <images/start.h>
 #include <sched/container.h>
+#include <sched/mail.h>
 #include <sched/ranks.h>
 
 struct writer {
@@ -260,6 +261,8 @@ static void spec_members(struct json *j, const struct sched_spec *spec)
     json_bool(j, "allocation", spec->allocation);
     json_bool(j, "exclusive", spec->exclusive);
     json_bool(j, "rerun_lost", spec->rerun_lost);
+    json_string(j, "mail_type", sched_mail_types_text(spec->mail_types, (char[MAIL_TYPES_BYTES]){0}));
+    json_string(j, "mail_user", sched_item_next(spec, SCHED_MAIL_USERS, NULL));
     json_string(j, "placement", spec->pack ? "pack" : "spread");
     image_hash hash;
     const char *image = sched_item_next(spec, SCHED_IMAGE, NULL);

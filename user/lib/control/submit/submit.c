@@ -1,8 +1,10 @@
 /* From options or a job file to a committed job. */
 #include "../private.h"
 
+#include <abi/roles.h>
 #include <base/saved_text.h>
 #include <cli/lines.h>
+#include <control/mail.h>
 #include <control/queue.h>
 #include <errno.h>
 #include <os/startup.h>
@@ -193,6 +195,21 @@ static const struct sched_spec *if_has_volumes(const struct sched_spec *spec)
     return spec && sched_item_next(spec, SCHED_VOLUME, NULL) ? spec : NULL;
 }
 
+/* A job keeps its mail options, since an admin may name a relay before it ends. */
+static void warn_of_unsent_mail(const struct control_submission *s, const struct sched_draft *source)
+{
+    char prefix[CLUSTER_PREFIX_MAX + 1];
+    uint32_t classes;
+    if (!source->spec.mail_types)
+        return;
+    if (!control_has_mail_relay(s->control->cluster))
+        control_warn(s->control, "warning: no mail is sent: " MAIL_NO_RELAY);
+    else if (!sched_item_next(&s->draft.spec, SCHED_MAIL_USERS, NULL) &&
+             !cluster_permissions(s->control->cluster, deadline_in(s->control, CALL_MS), &classes, prefix) &&
+             cluster_user(classes) == OWNER_USER_ROLE)
+        control_warn(s->control, "warning: no mail is sent: the user role has no address; give one with --mail-user");
+}
+
 /* `kept`: of a service that is updated, what the draft does not replace. */
 static err_t resolve(struct control_submission *s, const struct sched_draft *source, const struct sched_spec *kept)
 {
@@ -227,6 +244,7 @@ static err_t resolve(struct control_submission *s, const struct sched_draft *sou
         return err ? err : E_INVALID;
     if (!inputs_add_paths(s))
         return E_INVALID;
+    warn_of_unsent_mail(s, source);
     if (s->level && sched_spec_level(spec) > s->level) /* a scheduler of release 0.2 would ignore the option */
         return control_fail(
             s->control, E_CONFLICT,

@@ -82,6 +82,7 @@ bool update_merge(struct control_submission *s, const struct sched_draft *change
     KEEP_UNLESS_GIVEN("append", append);
     KEEP_UNLESS_GIVEN("exclusive", exclusive);
     KEEP_UNLESS_GIVEN("rerun-lost", rerun_lost);
+    KEEP_UNLESS_GIVEN("mail-type", mail_types);
     if (given.count == 1 && !sched_draft_has(changes, "nodes") && !sched_draft_has(changes, "count") &&
         !sched_draft_has(changes, "each"))
         d->spec.count = old->count;

@@ -32,6 +32,7 @@ static const char usage[] =
     "       access group ...                            manage groups; see `access group --help`\n"
     "       access site ...                             manage site ids; see `access site --help`\n"
     "       access import ...                           import the site's accounts; see `access import --help`\n"
+    "       access mail ...                             mail about jobs; see `access mail --help`\n"
     "       access host-key                             print the SSH host key\n"
     "       access certificate                          print the certificate of the cluster's HTTPS authority\n"
     "       access set-names [NAME...]                  set further DNS names or addresses of every node's "

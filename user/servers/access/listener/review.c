@@ -1,8 +1,11 @@
 /* Only the leader reviews the certificate: when it changes, and every ten minutes of the calendar. A worker does that,
- * so the listener spends no memory on OpenSSL. Between reviews, it asks no other node. */
+ * so the listener spends no memory on OpenSSL. Between reviews, it asks no other node.
+ *
+ * The same thread starts the leader's sender of mail. */
 #include "review.h"
 #include "access.h"
 #include "credentials/credentials.h"
+#include "mail/sender.h"
 
 #include <idl/cluster.h>
 #include <os/syscall.h>
@@ -11,16 +14,14 @@
 
 enum { LOOK_S = 5, PERIOD_S = 600 };
 
-/* 0: this node does not lead, or no certificate is installed. */
-static uint64_t revision_to_review(void)
+uint64_t revision_if_leading(const char *key)
 {
     char value[SHOAL_VALUE_MAX];
     struct cluster_status status;
     uint64_t revision;
     if (shoal_cluster_status(shoal_cluster(), shoal_in_ms(CLUSTER_LIMIT_MS), &status) || status.cannot_commit ||
         status.leader != status.node ||
-        cluster_get_local(shoal_cluster(), shoal_in_ms(CLUSTER_LIMIT_MS), SECRET_TLS_CUSTOM, &revision, value,
-                          sizeof value, NULL))
+        cluster_get_local(shoal_cluster(), shoal_in_ms(CLUSTER_LIMIT_MS), key, &revision, value, sizeof value, NULL))
         return 0;
     return revision;
 }
@@ -43,7 +44,8 @@ void *review_schedule(void *unused)
     time_t reviewed_period = 0;
     for (;;) {
         sleep(LOOK_S);
-        const uint64_t revision = revision_to_review();
+        sender_supervise();
+        const uint64_t revision = revision_if_leading(SECRET_TLS_CUSTOM);
         const time_t period = time(NULL) / PERIOD_S;
         if (revision && (revision != reviewed_revision || period != reviewed_period) && run_review()) {
             reviewed_revision = revision;

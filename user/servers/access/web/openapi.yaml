@@ -344,6 +344,8 @@ components:
         allocation: {type: boolean, description: 'Each task holds a node, and the first runs the command'}
         exclusive: {type: boolean}
         rerun_lost: {type: boolean}
+        mail_type: {type: string, description: 'Types with commas between them, or NONE'}
+        mail_user: {type: string, nullable: true}
         min_timeout_ms: {type: integer}
         min_nodes: {type: integer}
         max_nodes: {type: integer}

@@ -85,6 +85,7 @@ void change_begin(void)
     ASSERT(!is_changing);
     is_changing = true;
     read_clocks();
+    mail_recount();
     if (sched->now_ms >= members_due_ms) {
         tables_read_members();
         sched_forget_removed(sched);
@@ -185,6 +186,7 @@ static void take_over(uint64_t *fence)
                                       .is_removed = account_is_removed,
                                       .share_refused = os_share_refused};
     history_start();
+    mail_start();
     change_begin();
     tables_load();
     for (uint64_t limit = os_deadline_ms(REGISTER_WAIT_MS); !tables_read_registrations() && now_ns() < limit;)

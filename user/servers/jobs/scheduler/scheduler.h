@@ -36,6 +36,8 @@ void listeners_tell(const struct node_set *nodes);
 
 /* tables.c: all block, for as long as there is no quorum. */
 err_t tables_commit(void *fence, const struct sched_record *records, uint32_t count);
+/* Visits the records with a prefix in key order. */
+void tables_each_record(const char *prefix, void (*visit)(const char *key, const void *value, uint32_t bytes));
 void tables_load(void);
 void tables_read_halts(void);
 void tables_read_members(void);
@@ -57,6 +59,11 @@ err_t history_retry_later(struct request *r, const struct scheduler_retry_in *in
 void history_answer_retry(void);
 /* Held by the thread that changes the history's files. */
 extern struct os_mutex history_files;
+
+/* mail.c */
+void mail_start(void);
+/* Learns which notices the sender has deleted, if that is due. At the beginning of a change. */
+void mail_recount(void);
 
 /* news.c */
 err_t handle_news(struct request *r, const struct scheduler_news_in *in, struct scheduler_news_out *out);

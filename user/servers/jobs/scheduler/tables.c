@@ -48,8 +48,7 @@ err_t tables_commit(void *fence, const struct sched_record *records, uint32_t co
     return err;
 }
 
-/* Visits the records with a prefix in key order. */
-static void each_record(const char *prefix, void (*visit)(const char *key, const void *value, uint32_t bytes))
+void tables_each_record(const char *prefix, void (*visit)(const char *key, const void *value, uint32_t bytes))
 {
     char key[CLUSTER_RECORDS_AFTER_MAX + 1] = "";
     uint8_t rows[CLUSTER_RECORDS_ROWS_MAX];
@@ -98,14 +97,14 @@ static void halt(const char *key, const void *value, uint32_t bytes)
 
 void tables_read_halts(void)
 {
-    each_record(SCHED_HALT_PREFIX, halt);
+    tables_each_record(SCHED_HALT_PREFIX, halt);
 }
 
 void tables_load(void)
 {
     sched_clear(sched);
     has_registrations = false;
-    each_record(SCHED_KEY_PREFIX, load_record);
+    tables_each_record(SCHED_KEY_PREFIX, load_record);
     separate_job_ids();
     sched_loaded(sched);
     tables_read_halts();

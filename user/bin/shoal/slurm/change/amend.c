@@ -1,4 +1,5 @@
 /* scontrol hold, release, requeue, suspend, resume and update. */
+#include <control/mail.h>
 #include <control/moves.h>
 #include <sched/ranks.h>
 
@@ -141,6 +142,14 @@ static void set_dependencies(struct sched_draft *draft, const struct sched_spec 
         draft_set(draft, "singleton", "no");
 }
 
+static void set_mail(struct sched_draft *draft, const char *key, const char *value)
+{
+    const bool is_type = strcasecmp(key, "MailType") == 0;
+    if (!control_has_mail_relay(control()->cluster) && !(is_type && strcasecmp(value, SCHED_NONE) == 0))
+        slurm_die("update of %s is not supported: " MAIL_NO_RELAY, key);
+    draft_set(draft, is_type ? "mail-type" : "mail-user", "%s", value);
+}
+
 static void add_setting(struct sched_draft *draft, const struct sched_spec *old, const char *setting)
 {
     static const struct {
@@ -176,6 +185,8 @@ static void add_setting(struct sched_draft *draft, const struct sched_spec *old,
         draft_set(draft, "partition", "%s", value);
     else if (strcasecmp(key, "Licenses") == 0)
         request_add_licenses(draft, value);
+    else if (strcasecmp(key, "MailType") == 0 || strcasecmp(key, "MailUser") == 0)
+        set_mail(draft, key, value);
     else if (strcasecmp(key, "Requeue") == 0)
         draft_set(draft, "rerun-lost", number_of("Requeue", value, 0, 1) ? "yes" : "no");
     else

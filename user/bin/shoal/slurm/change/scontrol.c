@@ -2,6 +2,8 @@
 #include "planning.h"
 #include "slurm/query/fields.h"
 
+#include <sched/mail.h>
+
 #define UNKNOWN_JOB "slurm_load_jobs error: Invalid job id specified\n"
 
 static bool is_one_line, has_shown_step;
@@ -97,6 +99,12 @@ static void show_job(const struct slurm_row *row, void *count)
     for (size_t i = 0; i < sizeof lines / sizeof *lines; i++) {
         next_line();
         printf("%s=%s", lines[i].key, lines[i].get(row));
+    }
+    const char *mail_users = sched_item_next(spec, SCHED_MAIL_USERS, NULL);
+    if (spec->mail_types) {
+        next_line();
+        printf("MailUser=%s MailType=%s", mail_users ? mail_users : get_user(row),
+               sched_mail_types_text(spec->mail_types, (char[MAIL_TYPES_BYTES]){0}));
     }
     end_record();
 }

@@ -52,24 +52,13 @@ uint32_t slurm_read_states(const char *list)
 
 static void set_outcome(struct slurm_row *row, const struct task_row *task)
 {
-    const int status = control_task_status(task);
-    const bool is_signalled = task->cause == EXIT_KILLED || task->cause == EXIT_FAULT || task->cause == EXIT_FENCED;
-    row->status = row->signal = 0;
+    _Static_assert(STATE_COMPLETED + OUTCOME_STATES == STATES, "the final states are the outcomes");
+    const struct sched_outcome outcome =
+        sched_outcome_of(task, control_task_status(task), row->job->summary.row.state == JOB_STOPPED);
     row->end = (struct control_end){.node = task->node, .cause = task->cause, .code = task->code};
-    if (task->cause == TASK_TIMED_OUT) {
-        row->state = STATE_TIMEOUT;
-    } else if (task->stop && task->stop != TASK_STOP_GANG &&
-               (task->cause != EXIT_NODE_LOST || row->job->summary.row.state == JOB_STOPPED)) {
-        row->state = STATE_CANCELLED;
-    } else if (status < 0) {
-        row->state = STATE_NODE_FAIL;
-    } else if (task->cause == EXIT_MEMORY) {
-        row->state = STATE_OUT_OF_MEMORY;
-        row->signal = SIGNAL_OUT_OF_MEMORY;
-    } else {
-        row->state = status || task->stop ? STATE_FAILED : STATE_COMPLETED;
-        *(is_signalled ? &row->signal : &row->status) = (uint32_t)(is_signalled ? status - 128 : status);
-    }
+    row->state = (enum slurm_state)(STATE_COMPLETED + outcome.state);
+    row->status = outcome.status;
+    row->signal = outcome.state == OUTCOME_OUT_OF_MEMORY ? SIGNAL_OUT_OF_MEMORY : outcome.signal;
 }
 
 static void set_from_task(struct slurm_row *row, const struct task_row *task, const struct task_usage *usage)

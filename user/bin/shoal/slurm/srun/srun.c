@@ -207,6 +207,7 @@ int srun_run(int argc, char **argv)
     const bool is_whole_job = !is_in_job();
     if (!is_whole_job) {
         limit_step();
+        mail_warn_of_options("mail is about whole jobs, and this is a step");
     } else if (srun.only_tests) {
         return test_allocation(name);
     } else {

@@ -76,6 +76,12 @@ static bool read_nodes(struct cli_parser *p, const struct cli_option *option, co
     return true;
 }
 
+static bool read_mail_type(struct cli_parser *p, const struct cli_option *option, const char *value)
+{
+    request.mail_types = text_of("%s" MAIL_USE_SEPARATOR "%s", request.mail_types ? request.mail_types : "", value);
+    return true;
+}
+
 static bool read_propagate(struct cli_parser *p, const struct cli_option *option, const char *value)
 {
     inheritance.limits = value;
@@ -142,8 +148,6 @@ static const struct cli_option without_effect[] = {
     WARNED("cpu-freq", 0, CLI_VALUE, NO_POWER),
     WARNED("power", 0, CLI_VALUE, NO_POWER),
     WARNED("reboot", 0, CLI_NO_VALUE, NO_POWER),
-    WARNED("mail-type", 0, CLI_VALUE, "Shoal sends no mail"),
-    WARNED("mail-user", 0, CLI_VALUE, "Shoal sends no mail"),
     WARNED("cluster-constraint", 0, CLI_VALUE, "there is only one cluster"),
     WARNED("network", 0, CLI_VALUE, "all jobs share one network"),
     WARNED("prefer", 0, CLI_VALUE, "use --constraint"),
@@ -191,6 +195,8 @@ const struct cli_option sbatch_request_options[] = {
     CLI_TEXT("input", 'i', &request.input),
     CLI_TEXT("job-name", 'J', &request.name),
     CLI_TEXT("licenses", 'L', &request.licenses),
+    CLI_CALL("mail-type", 0, CLI_VALUE, read_mail_type, NULL),
+    CLI_TEXT("mail-user", 0, &request.mail_users),
     CLI_CALL("mem", 0, CLI_VALUE, read_memory, &request.mem),
     CLI_CALL("mem-per-cpu", 0, CLI_VALUE, read_memory, &request.mem_per_cpu),
     CLI_TEXT("mincpus", 0, &request.min_cpus),

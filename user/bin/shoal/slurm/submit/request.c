@@ -121,6 +121,7 @@ void request_translate(struct sched_draft *draft, const char *default_name, bool
     if (request.signal)
         add_signal(draft, request.signal);
     waiting_translate(draft);
+    mail_translate(draft);
     const struct slurm_shape shape = shape_choose(draft, slurm_partition_choose(draft, request.partition));
     add_shape(draft, &shape, is_interactive);
     slurm_set_request_variables(&shape, name, slurm_partition_of(&draft->spec), draft->spec.exclusive);
