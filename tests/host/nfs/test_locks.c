@@ -62,7 +62,7 @@ static void test_the_holder_of_a_lost_lock_cannot_write(void)
 {
     stub_restart();
     *stub.locks = (struct stub_lock){FOREIGN, true};
-    AWAIT(locks_are_lost(first));
+    CHECK_EQUAL(lock(second, FILE_LOCK_SHARED), E_AGAIN); /* which finds the connection closed */
     CHECK_EQUAL(opened_write(first, 0, "x", 1, &(uint32_t){0}), E_IO);
     CHECK_EQUAL(lock(first, FILE_UNLOCKED), E_OK);
     put_text(first, "x");

@@ -2,6 +2,7 @@
 import hashlib
 import os
 import random
+import shutil
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
 
@@ -116,6 +117,15 @@ def test_programs_and_mappings(here):
     here.sh.until(lambda: (here.real / "killed").read_bytes() == b"x" * (2 << 20), "a killed program's stores arrive")
 
 
+def test_a_linux_program_loads_its_libraries_from_the_mount(here):
+    shutil.copy("/lib/ld-musl-x86_64.so.1", here.real / "loader")
+    for source, options in (("int answer(void) { return 42; }", ["-shared", "-fPIC", "-o", "libanswer.so"]),
+                            ("int answer(void); int main(void) { return answer(); }",
+                             ["-L.", "-lanswer", f"-Wl,-rpath,{here.path},-dynamic-linker,{here.path}/loader", "-o", "program"])):
+        subprocess.run(["musl-gcc", "-xc", "-", *options], input=source, text=True, cwd=here.real, check=True)
+    here("./program", status=42)
+
+
 def test_a_removed_file_stays_open_here_and_is_stale_elsewhere(here):
     text = here("mkdir d; echo kept >d/f; { rm d/f; ls -A d | cut -c1-4; cat; } <d/f; rmdir d")
     assert text.split() == [".nfs", "kept"]
@@ -154,6 +164,19 @@ def test_no_write_is_lost_when_the_server_is_killed(sh, server, here):
         numbers = range(1, int(program.result()) + 1)
     assert md5(copy.read_bytes()) == md5(data * (copy.stat().st_size // len(data)))
     assert [(here.real / str(number)).read_text() for number in numbers] == [f"{number}\n" for number in numbers]
+
+
+def test_a_lock_is_kept_or_its_holder_fails_when_the_server_restarts(sh, server, here):
+    script = ("exec 3>>lock; flock 3; touch held; until [ -e restarted ]; do sleep 0.2; done;"
+              "flock -n lock echo taken; echo data >&3 && echo written; true")
+    with ThreadPoolExecutor(1) as pool:
+        program = pool.submit(here, script)
+        sh.until((here.real / "held").exists, "the lock is held")
+        server.kill()
+        server.start()
+        (here.real / "restarted").touch()
+        words = program.result().split()
+    assert ("taken" in words) != ("written" in words)
 
 
 def test_a_program_that_waits_for_a_dead_server_can_be_killed(sh, server, here):

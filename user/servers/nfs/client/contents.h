@@ -70,4 +70,6 @@ err_t locks_test(struct opened *file, struct vfs_lock *lock);
 void locks_close(struct opened *file);
 /* Whether the server has forgotten a lock that was taken through this file. */
 bool locks_are_lost(const struct opened *file);
+/* Blocks until the locks taken through this file are confirmed. E_IO if one is lost. */
+err_t locks_check(const struct opened *file);
 void locks_tick(void);

@@ -5,8 +5,8 @@
  * 2. The server never calls this client, so NAT does no harm. A waiter asks again and again instead.
  * 3. Writes are durable before a lock changes, and the cache is dropped once a lock is granted.
  * 4. While locks are held, a thread keeps the connection in use. A new connection may mean that the server has
- *    restarted, so each lock is then reclaimed. One that the server has forgotten is *lost*: reads and writes through
- *    its open file fail until it is released.
+ *    restarted, so each lock is then reclaimed, and its holder waits for that. One that the server has forgotten is
+ *    *lost*: reads and writes through its open file fail until it is released.
  * 5. A lock with this client's prefix that no owner here has is left from an earlier process. It is released when it
  *    is in the way. */
 #include <base/compare.h>
@@ -36,6 +36,7 @@ struct locks {
     struct gate gate;    /* for each change of `held` */
     uint32_t visitors;   /* threads that use this structure */
     uint64_t connection; /* on which the locks were last confirmed */
+    bool is_recovering;
 };
 
 static struct link manager = {.program = &lock_program};
@@ -198,12 +199,27 @@ static bool confirm(struct node *node, const struct held *h)
     }
 }
 
+static bool is_connected(void)
+{
+    return manager.is_connected && !manager.is_broken;
+}
+
+static err_t ping(void)
+{
+    static const struct identity root;
+    SCOPED_CALL call = NULL;
+    return rpc_call(&manager, &(struct call_text){.procedure = &any_NULL, .who = &root}, &call, NULL);
+}
+
 /* With the gate. */
 static void recover(struct locks *l)
 {
     const struct caller *caller = client_work_for(NULL);
+    if (!list_empty(&l->held) && !is_connected())
+        (void)ping();
     while (l->connection != manager.connections) {
         l->connection = manager.connections;
+        l->is_recovering = true;
         list_for_each(item, &l->held)
         {
             struct held *h = held_of(item);
@@ -211,6 +227,7 @@ static void recover(struct locks *l)
                 host_warn("the NFS server has lost a lock; reads and writes of its holder now fail");
         }
     }
+    l->is_recovering = false;
     client_work_for(caller);
 }
 
@@ -238,12 +255,10 @@ static struct locks *first_unconfirmed(void)
 
 static void keeping_thread(void *unused)
 {
-    static const struct identity root;
     client_enter();
     for (uint64_t checked_ns = 0;; (void)client_pause(&never, SECOND)) {
         if (!list_empty(&locked) && (!manager.is_connected || host_now() - checked_ns >= CHECK_NS)) {
-            SCOPED_CALL call = NULL;
-            (void)rpc_call(&manager, &(struct call_text){.procedure = &any_NULL, .who = &root}, &call, NULL);
+            (void)ping();
             checked_ns = host_now();
         }
         for (struct locks *l; (l = first_unconfirmed());) {
@@ -442,6 +457,23 @@ static struct held *held_through(const struct opened *file, bool must_be_lost)
 bool locks_are_lost(const struct opened *file)
 {
     return held_through(file, true) != NULL;
+}
+
+err_t locks_check(const struct opened *file)
+{
+    struct locks *l = file->node->locks;
+    err_t err = E_OK;
+    if (held_through(file, false) && (!is_connected() || l->connection != manager.connections || l->is_recovering)) {
+        l->visitors++;
+        if (ping() == E_INTERRUPTED || gate_enter(&l->gate)) {
+            err = E_INTERRUPTED;
+        } else {
+            recover(l);
+            gate_leave(&l->gate);
+        }
+        leave(l);
+    }
+    return !err && locks_are_lost(file) ? E_IO : err;
 }
 
 /* A lock that the server does not release is forgotten, and rule 5 applies to it. */

@@ -77,7 +77,7 @@ static err_t check_use(const struct opened *o, uint32_t needed)
         return E_IS_DIRECTORY;
     if (!(o->flags & needed))
         return E_ACCESS;
-    return locks_are_lost(o) ? E_IO : E_OK;
+    return locks_check(o);
 }
 
 /* To a program, E_ACCESS from a read or a write means a descriptor that is not open for it. */
@@ -175,7 +175,7 @@ err_t opened_sync(struct opened *o)
     TRY(writes_flush(o->node));
     o->errors_at_write = o->node->write_errors;
     TRY(take_error(o->node, &o->errors_at_sync));
-    return locks_are_lost(o) ? E_IO : E_OK;
+    return locks_check(o);
 }
 
 /* ---- attributes ---- */
