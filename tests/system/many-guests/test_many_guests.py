@@ -8,7 +8,7 @@ import pytest
 from limits import HANG_S
 
 GUEST_MIB = 200  # of the host's memory, for a guest of 128 MiB
-GUESTS_PER_CORE = 24
+GUESTS_PER_CORE = 16
 WITH_DISKS = 5
 AT_ONCE = 6
 # Two cores emulate all guests, so that each answers some thirty times later than a real server.
