@@ -9,7 +9,7 @@
 #define ATTEMPT_FIRST_NS 200000000ull
 #define TURN_NS          1000000ull /* about what a handshake costs */
 
-/* After a handshake has been sent so many times. Giving up on a peer that is only slow would waste its work. */
+/* The pause doubles with each repeat, and grows with keepalive_ns. Giving up on a slow peer would waste its work. */
 static uint64_t attempt_pause_ns(const struct link *l, uint32_t times)
 {
     return larger(ATTEMPT_FIRST_NS, l->config.keepalive_ns / 5) << times;

@@ -75,8 +75,8 @@ static void send_hello(struct node *n, struct other *o)
     node_version_put(n, &w);
     if (number > NODES_MAX) /* earlier releases refuse it in the first place, and skip it here */
         wire_put_u16(&w, (uint16_t)number);
-    o->told_leaderless = !n->consensus.was_led;
-    node_send_control(n, o, CONTROL_HELLO, bytes, w.used);
+    if (node_send_control(n, o, CONTROL_HELLO, bytes, w.used))
+        o->told_leaderless = !n->consensus.was_led;
 }
 
 #define PEERS_PER_ROUND 7u
@@ -119,7 +119,7 @@ void node_hello_all(struct node *n)
     plan_hello(n);
 }
 
-/* `raft recover` must learn at once that a leader is back. That of earlier releases also needs frequent hellos. */
+/* `raft recover` must learn at once that a leader is back. In earlier releases it also needs frequent hellos. */
 static bool needs_each_hello(const struct node *n, const struct other *o)
 {
     return one_may_lead(n, o) || (o->told_leaderless && n->consensus.was_led) || o->hello.level < LEVEL_MANY_NODES;
