@@ -114,9 +114,14 @@ static const struct scenario directed[] = {{"fencing", scenario_fencing},
                                            {"space-after-upgrade", scenario_space_after_upgrade},
                                            {"everyday-work", scenario_everyday_work}};
 /* These have no seed among the first of a cycle. */
-static const struct scenario named[] = {{"faults", scenario_faults},   {"model", scenario_model},
-                                        {"relays", scenario_relays},   {"full-ring", scenario_full_ring},
-                                        {"clients", scenario_clients}, {"thousand-nodes", scenario_thousand_nodes}};
+static const struct scenario named[] = {{"faults", scenario_faults},
+                                        {"model", scenario_model},
+                                        {"relays", scenario_relays},
+                                        {"full-ring", scenario_full_ring},
+                                        {"clients", scenario_clients},
+                                        {"thousand-nodes", scenario_thousand_nodes},
+                                        {"crowd-on-slow-disks", scenario_crowd_on_slow_disks},
+                                        {"crowd-on-slow-network", scenario_crowd_on_slow_network}};
 _Static_assert(sizeof directed / sizeof *directed <= DIRECTED_MAX, "the other seeds are for random faults");
 static const char *only; /* the name of the scenario for all seeds */
 static const char *numbering;

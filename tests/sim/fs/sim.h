@@ -13,7 +13,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define MACHINES_MAX 6u /* except in many_nodes.c */
+#define MACHINES_MAX 6u /* except in many_nodes.c and crowd.c */
 #define NO_FENCE     ((struct fence){0})
 #define NO_ORIGIN    ((struct origin){0})
 
@@ -296,3 +296,5 @@ void scenario_relays(void);
 void scenario_full_ring(void);
 void scenario_clients(void);
 void scenario_thousand_nodes(void);
+void scenario_crowd_on_slow_disks(void);
+void scenario_crowd_on_slow_network(void);

@@ -64,6 +64,11 @@ bool fs_is_in_large_cluster(struct fs *fs)
     return host_node_count(fs) > NODES_MAX;
 }
 
+bool fs_is_crowded(struct fs *fs)
+{
+    return host_node_count(fs) > UNCROWDED_NODES_MAX;
+}
+
 bool fs_is_client(struct fs *fs, uint32_t node)
 {
     return fs_is_in_large_cluster(fs) && fs->ring && !members_on_node(&fs->ring->current, node) &&

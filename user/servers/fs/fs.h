@@ -9,6 +9,7 @@
 #include <base/levels.h>
 
 #define PATIENCE            (20 * SECOND) /* until an operation without a quorum fails */
+#define UNCROWDED_NODES_MAX 8u
 #define CONTENTION_PATIENCE (60 * SECOND) /* until one that keeps losing to other writers fails; but see file_retry */
 #define CACHED_CHUNKS       24u
 #define PERMIT_BUCKETS      256u
@@ -196,6 +197,8 @@ bool fs_has_level(struct fs *fs, uint32_t level); /* blocks */
 /* In a *large* cluster, which has more than NODES_MAX nodes, routine work involves only the nodes of the ring. The
  * others are *clients*. A small cluster has none: all its nodes take part, also those without a store. */
 bool fs_is_in_large_cluster(struct fs *fs);
+/* In a *crowded* cluster, so many servers may want one register that they cannot leave their order to chance. */
+bool fs_is_crowded(struct fs *fs);
 bool fs_is_client(struct fs *fs, uint32_t node);
 uint32_t fs_writers(struct fs *fs);                         /* among how many servers an allowance is divided */
 err_t fs_find_nodes_up(struct fs *fs, struct node_set *up); /* blocks */

@@ -1,6 +1,7 @@
 /* The table of open inodes, and the task that commits writes that nobody syncs. */
 #include "files/file.h"
 #include "mappings/mapped.h"
+#include "quorum/queues.h"
 #include "snapshots/frozen.h"
 
 struct range_request {
@@ -135,7 +136,9 @@ uint64_t file_size(const struct file *file, const struct inode *committed)
     return larger(committed->fields.bytes + file->appended.bytes, file->end);
 }
 
-err_t file_retry(struct file *file, err_t (*attempt)(struct file *, void *), void *context)
+/* One conflict shows no rival, since the inode may have been old. After the second, the change queues. */
+static err_t repeat(struct file *file, struct queue_place *place, err_t (*attempt)(struct file *, void *),
+                    void *context)
 {
     struct retry retry = retry_for(CONTENTION_PATIENCE);
     for (;;) {
@@ -145,6 +148,8 @@ err_t file_retry(struct file *file, err_t (*attempt)(struct file *, void *), voi
         uint64_t version = file->inode.value->history.version;
         if (err == E_AGAIN && retry.attempts)
             return err;
+        if (err == E_CONFLICT && retry.attempts && queues_await_front(file->fs, place, file->id))
+            retry = retry_for(CONTENTION_PATIENCE);
         if (!retry_again(&retry))
             return E_IO;
         TRY(file_refresh(file));
@@ -153,6 +158,14 @@ err_t file_retry(struct file *file, err_t (*attempt)(struct file *, void *), voi
         if (err == E_CONFLICT && version != file->inode.value->history.version)
             retry.deadline = host_now() + CONTENTION_PATIENCE;
     }
+}
+
+err_t file_retry(struct file *file, err_t (*attempt)(struct file *, void *), void *context)
+{
+    struct queue_place place = {0};
+    const err_t err = repeat(file, &place, attempt, context);
+    queues_leave(file->fs, &place);
+    return err;
 }
 
 err_t file_swap(struct file *file, const struct inode *next, struct terms terms)

@@ -1,9 +1,10 @@
 #include "quorum/queues.h"
 
-#define WAIT_LIMIT     (RPC_PATIENCE / 2)         /* of one request */
+#define WAIT_LIMIT     (RPC_PATIENCE / 2) /* of one request */
+#define KEEPER_TICK    (SECOND / 4)
 #define QUEUE_PATIENCE (10 * CONTENTION_PATIENCE) /* of a server, in all */
 
-_Static_assert(WAIT_LIMIT + FRONT_TERM < RPC_PATIENCE, "a keeper answers in time");
+_Static_assert(WAIT_LIMIT + 2 * KEEPER_TICK < RPC_PATIENCE, "a keeper answers in time");
 
 struct kept_queue {
     uint64_t id;
@@ -32,8 +33,7 @@ static err_t ask(struct fs *fs, uint32_t keeper, uint64_t id, struct queue_place
 
 bool queues_await_front(struct fs *fs, struct queue_place *place, uint64_t id)
 {
-    if (!fs_is_in_large_cluster(fs) || (place->id == id && host_now() < place->until) ||
-        !fs_has_level(fs, LEVEL_MANY_NODES))
+    if (!fs_is_crowded(fs) || (place->id == id && host_now() < place->until) || !fs_has_level(fs, LEVEL_MANY_NODES))
         return false;
     queues_leave(fs, place);
     if (ids_contain(array_slice(&fs->queues.fronts), id))
@@ -93,7 +93,7 @@ static void drop_unused(struct array *queues)
 static void keeper_task(struct fs *fs)
 {
     for (uint64_t idle_until = host_now() + PATIENCE; fs->queues.kept.bytes || host_now() < idle_until;
-         pause_for(FRONT_TERM / 4)) {
+         pause_for(KEEPER_TICK)) {
         EACH (struct kept_queue, q, fs->queues.kept) {
             advance(fs, q);
             idle_until = host_now() + PATIENCE;

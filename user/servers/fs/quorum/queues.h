@@ -1,4 +1,4 @@
-/* In a large cluster, the servers that want to change one register queue for it. If hundreds tried at random times,
+/* In a crowded cluster, the servers that want to change one register queue for it. If dozens tried at random times,
  * each would overtake the others' ballots, and none would finish.
  *
  * 1. The queue is on the first of the register's replicas that answers, its *keeper*, and only in memory.
@@ -10,7 +10,7 @@
 
 #include "fs.h"
 
-#define FRONT_TERM SECOND
+#define FRONT_TERM (4 * SECOND) /* longer than a change takes on a loaded cluster */
 
 /* Zeroed, it is in no queue. */
 struct queue_place {
@@ -19,8 +19,8 @@ struct queue_place {
     uint32_t keeper;
 };
 
-/* Blocks until the place is at the front of that register's queue, and returns whether it had to ask. Does nothing in a
- * small cluster. */
+/* Blocks until the place is at the front of that register's queue, and returns whether it had to ask. Does nothing
+ * unless the cluster is crowded. */
 bool queues_await_front(struct fs *fs, struct queue_place *place, uint64_t id);
 void queues_leave(struct fs *fs, struct queue_place *place);
 void queues_serve(struct fs *fs, struct envelope *request); /* takes the request, and does not block */

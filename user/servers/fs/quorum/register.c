@@ -7,7 +7,7 @@
  *   - A program's change is sent only in an epoch in which the node's lease was confirmed.
  *   - A change that a snapshot has overtaken is first made impossible, like one that conflicts, and then begun anew.
  *     A joint change that any epoch has overtaken is made impossible too, and ends as a conflict.
- *   - In a large cluster, a proposal that was outbid queues for its next round, unless its value may have been
+ *   - In a crowded cluster, a proposal that was outbid queues for its next round, unless its value may have been
  * accepted. The history tells of that only until 16 other servers have written. */
 #include "quorum/register.h"
 #include "heal/heal.h"
@@ -345,11 +345,13 @@ static bool changes_foreign_value(const struct proposal *p)
     return p->expected && p->expected->history.count && p->expected->history.changes[0].writer != p->fs->node;
 }
 
-/* Blocks. The time in a queue does not count towards the deadline. */
+/* Blocks. The time in a queue does not count towards the deadline. A joint change does not queue, since the server at
+ * the front may be waiting for it. */
 static bool await_next_round(struct proposal *batch, size_t count, struct retry *retry, struct queue_place *place)
 {
     const uint64_t began_at = host_now();
-    if (count == 1 && batch->was_outbid && !batch->sent && queues_await_front(batch->fs, place, batch->id))
+    const bool may_queue = count == 1 && batch->was_outbid && !batch->sent && !batch->terms.joint_epoch;
+    if (may_queue && queues_await_front(batch->fs, place, batch->id))
         retry->deadline += host_now() - began_at;
     return retry_again(retry);
 }
@@ -563,7 +565,7 @@ static err_t finish_read(struct fanout *f, struct value *known, struct value **v
     do
         err = take_agreed(f, known, value);
     while (err == E_AGAIN && fanout_wait(f, deadline));
-    if (err == E_AGAIN && f->header.epoch != f->fs->ring->epoch && fs_is_in_large_cluster(f->fs))
+    if (err == E_AGAIN && f->header.epoch != f->fs->ring->epoch && fs_is_crowded(f->fs))
         return register_read(f->fs, f->header.object, value); /* all clients may meet the new epoch at once */
     return err == E_AGAIN ? settle(f->fs, f->header.object, f->started, value) : err;
 }

@@ -170,8 +170,7 @@ err_t view_take_turn(struct view *view, struct inode *inode)
 {
     struct view_item *item = (struct view_item *)inode;
     const bool is_shared = inode->fields.header.type == RECORD_SHARD || inode->fields.header.type == FILE_DIRECTORY;
-    if (is_shared && !view->is_in_front && fs_is_in_large_cluster(view->fs) &&
-        value_writer(inode->value) != view->fs->node) {
+    if (is_shared && !view->is_in_front && fs_is_crowded(view->fs) && value_writer(inode->value) != view->fs->node) {
         TRY(fs_reserve_ids(view->fs)); /* or it would wait for them at the front */
         view->is_in_front = true;
         view->has_queued = queues_await_front(view->fs, view->place, inode->value->id);
