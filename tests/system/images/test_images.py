@@ -251,7 +251,7 @@ def test_an_account_adds_images_of_its_own(cluster, alice, tmp_path):
 def test_a_user_gets_the_groups_that_list_it(cluster, tmp_path):
     (tmp_path / "etc").mkdir()
     (tmp_path / "etc/passwd").write_text("app:x:999:999::/:/bin/sh\n")
-    (tmp_path / "etc/group").write_text("app:x:999:\ncerts:x:101:other,app\napps:x:102:apple\n")
+    (tmp_path / "etc/group").write_text(f"app:x:999:\ncerts:x:101:{'other,' * 1000}app\napps:x:102:apple\n")
     subprocess.run(["musl-gcc", "-static", "-xc", "-", "-o", tmp_path / "groups"], check=True, text=True, input="""
         #include <unistd.h>
         int main(void) { gid_t groups[8] = {0}; return getgroups(8, groups) + groups[0]; }""")

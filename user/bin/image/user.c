@@ -18,14 +18,23 @@
 /* The fields of /etc/passwd; /etc/group begins with the same three, and then has the members. */
 enum { NAME, PASSWORD, ID, GROUP, COMMENT, HOME, FIELDS, MEMBERS = GROUP };
 
+/* Starts as zero. A group's line can have thousands of members. */
 struct record {
-    char line[LINE_BYTES];
+    char *line;
+    size_t capacity;
     char *fields[FIELDS];
 };
 
+static void record_free(struct record *r)
+{
+    free(r->line);
+}
+
+#define SCOPED_RECORD __attribute__((cleanup(record_free))) struct record
+
 static bool read_record(FILE *file, struct record *r)
 {
-    char *rest = file ? fgets(r->line, sizeof r->line, file) : NULL;
+    char *rest = file && getline(&r->line, &r->capacity, file) >= 0 ? r->line : NULL;
     const bool is_read = rest;
     for (size_t i = 0; i < FIELDS; i++)
         r->fields[i] = rest ? strsep(&rest, ":\n") : "";
@@ -84,7 +93,7 @@ static void write_group(FILE *to, const struct passwd *account)
 static void write_missing(FILE *to, FILE *file, uint32_t last, line_writer *write_line)
 {
     uint8_t known[OWNER_ACCOUNT_LAST / 8 + 1] = {0};
-    for (struct record r; read_record(file, &r);) {
+    for (SCOPED_RECORD r = {0}; read_record(file, &r);) {
         const unsigned long id = strtoul(r.fields[ID], NULL, 10);
         if (id <= OWNER_ACCOUNT_LAST)
             known[id / 8] |= 1u << id % 8;
@@ -160,7 +169,7 @@ static bool lists_member(char *members, const char *user)
 static int list_groups(const char *user, gid_t groups[SHOAL_GROUPS_MAX])
 {
     int count = 0;
-    struct record group;
+    SCOPED_RECORD group = {0};
     FILE *file = fopen("/etc/group", "r");
     while (count < SHOAL_GROUPS_MAX && read_record(file, &group))
         if (lists_member(group.fields[MEMBERS], user))
@@ -180,7 +189,7 @@ static const char *split_user(const char *text, char user_out[LINE_BYTES])
 
 uint32_t user_id(const char *text)
 {
-    struct record account;
+    SCOPED_RECORD account = {0};
     char user[LINE_BYTES];
     (void)split_user(text, user);
     return id_of(find_record("/etc/passwd", user, &account) ? account.fields[ID] : user, "user");
@@ -189,7 +198,8 @@ uint32_t user_id(const char *text)
 void become_user(const char *text)
 {
     static gid_t groups[SHOAL_GROUPS_MAX];
-    struct record account, group;
+    SCOPED_RECORD account = {0};
+    SCOPED_RECORD group = {0};
     char user[LINE_BYTES];
     const char *group_name = split_user(text, user);
     const bool is_known = find_record("/etc/passwd", user, &account);
@@ -209,13 +219,14 @@ void become_user(const char *text)
 /* Images are built as root, so `pip install --user` and the like leave their files in root's home. */
 void set_default_home(bool has_volume)
 {
-    struct record root;
+    SCOPED_RECORD root = {0};
     const char *callers = getenv("HOME");
     if (callers && sched_path_is_in_mount(callers))
         return;
     if (callers && strncmp(callers, MOUNT_DATA "/", sizeof MOUNT_DATA) == 0) {
-        snprintf(root.line, sizeof root.line, MOUNT_OUTSIDE "%s", callers);
-        if (has_volume && setenv("HOME", root.line, 1) != 0)
+        char outside[LINE_BYTES];
+        snprintf(outside, sizeof outside, MOUNT_OUTSIDE "%s", callers);
+        if (has_volume && setenv("HOME", outside, 1) != 0)
             err(STATUS_CANNOT_RUN, "HOME");
         return;
     }
