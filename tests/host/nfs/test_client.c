@@ -54,7 +54,7 @@ static void test_an_open_sees_what_another_client_has_closed(void)
     opened_release(late);
 }
 
-static void test_a_missing_name_is_trusted_for_a_second(void)
+static void test_a_missing_name_is_trusted_only_briefly(void)
 {
     struct file_attributes a;
     CHECK_EQUAL(try_stat(alice, "later", &a), E_NO_ENTRY);
@@ -65,6 +65,17 @@ static void test_a_missing_name_is_trusted_for_a_second(void)
     CHECK_EQUAL(calls(), before);
     pass_seconds(1);
     CHECK_EQUAL(try_stat(alice, "later", &a), E_OK);
+}
+
+static void test_a_name_that_another_client_has_moved_is_looked_up_again(void)
+{
+    struct file_attributes a;
+    stub_put("run", "old", 0644);
+    CHECK(!try_stat(alice, "run", &a) && a.bytes == 3);
+    strcpy(stub_find("run")->name, "run.old");
+    stub_put("run", "newer", 0644);
+    pass_seconds(1);
+    CHECK(!try_stat(alice, "run", &a) && a.bytes == 5);
 }
 
 static void test_the_caches_serve_only_whom_the_server_admits(void)
@@ -210,7 +221,8 @@ int main(void)
     stub.has_no_export = true;
     RUN(test_a_refused_mount_fails_and_is_tried_again);
     RUN(test_an_open_sees_what_another_client_has_closed);
-    RUN(test_a_missing_name_is_trusted_for_a_second);
+    RUN(test_a_missing_name_is_trusted_only_briefly);
+    RUN(test_a_name_that_another_client_has_moved_is_looked_up_again);
     RUN(test_the_caches_serve_only_whom_the_server_admits);
     RUN(test_the_files_group_is_among_the_sixteen);
     RUN(test_a_call_whose_reply_was_lost_takes_effect_once);

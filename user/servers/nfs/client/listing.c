@@ -124,6 +124,7 @@ err_t listing_read(struct listing *l, struct node *directory, const struct ident
         }
         index = 0;
     }
+    ASSERT(index < l->count || (index == l->count && l->is_last));
     *count_out = l->count - index;
     *entries_out = *count_out ? l->entries + index : NULL;
     return E_OK;

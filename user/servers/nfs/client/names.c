@@ -1,7 +1,8 @@
 /* The cache of names.
  *
- * 1. An entry is valid while its directory has the version that it had then, and has fresh attributes.
- * 2. For a missing name those must be under a second old, so a job soon sees what a job on another node has made.
+ * 1. An entry is valid while its directory has the version that it had then.
+ * 2. The directory's attributes must be under 0.1 s old. Otherwise a job could write into a directory that another node
+ *    has just moved away, or miss a file that was just made.
  * 3. An entry also ends by its own age, since a change may leave a directory's times as they were.
  * 4. Entries hold their nodes, so the least recently used ones limit the number of nodes too. */
 #include "names.h"
@@ -12,9 +13,9 @@
 
 #include "host.h"
 
-#define MISSING_TRUST_NS SECOND
-#define MISSING_AGE_NS   (30 * SECOND)
-#define PRESENT_AGE_NS   (300 * SECOND)
+#define TRUST_NS       (100 * MILLISECOND)
+#define MISSING_AGE_NS (30 * SECOND)
+#define PRESENT_AGE_NS (300 * SECOND)
 
 struct entry {
     struct hash_link by_name;
@@ -140,6 +141,7 @@ void names_note(struct node *directory, const char *name, struct node *node, uin
                         .version = directory->version,
                         .noted_ns = host_now()};
     memcpy(e->name, name, bytes);
+    ASSERT(!find(directory, name));
     hash_insert(&entries, &e->by_name, hash_of(directory, name));
     list_append(&by_use, &e->by_use);
     if (entries.count > the_mount.limits.names)
@@ -180,9 +182,9 @@ err_t names_ask_server(struct node *directory, const char *name, const struct id
 
 err_t names_look_up(struct node *directory, const char *name, const struct identity *who, struct node **node_out)
 {
-    struct entry *e = find_valid(directory, name);
-    if (e && !e->node && host_now() - directory->heard_ns >= MISSING_TRUST_NS)
+    if (find_valid(directory, name) && host_now() - directory->heard_ns >= TRUST_NS)
         TRY(node_fetch_attributes(directory, who));
+    struct entry *e = find_valid(directory, name);
     if (e) {
         TRY(node_permits(directory, who, ACCESS3_LOOKUP));
         TRY(node_refresh(directory, who));

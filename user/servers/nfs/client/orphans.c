@@ -32,6 +32,7 @@ void orphans_wake(void)
 
 static void end(struct orphan *o)
 {
+    ASSERT(o->node->orphan == o);
     o->node->orphan = NULL;
     list_remove(&o->in_all);
     node_release(o->node);
@@ -96,6 +97,7 @@ static err_t adopt(struct name name, struct node *node, const struct identity *w
     host_random(&number, sizeof number);
     snprintf(o->name, sizeof o->name, ".nfs%016" PRIx64 "%08" PRIx32, number, (uint32_t)node->attributes.fileid);
     list_append(&orphans, &o->in_all);
+    ASSERT(!node->orphan);
     node->orphan = o;
     const struct caller *caller = client_work_for(NULL); /* or the new name might stay forever */
     const err_t err = changes_rename(name, node, name_of(o), NULL, who);
