@@ -63,10 +63,34 @@ static void test_each_open_file_reports_a_late_error_once(void)
 static void test_an_append_follows_another_clients_data(void)
 {
     struct opened *file = must_open(alice, "log", NEW | OPEN_APPEND);
+    uint64_t position;
+    peers.holds_end = true;
+    put_text(file, "our ");
+    pass_seconds(1);
+    AWAIT(peers.end_locks);
+    put_text(file, "line");
     stub_put("log", "theirs, ", 0644);
-    put_text(file, "ours");
+    peers.holds_end = false;
+    CHECK(!opened_seek(file, 0, SEEK_CUR, &position) && position == 16);
+    CHECK(is_durable("log", "theirs, our line", 16) && peers.end_locks == 1);
+    put_text(file, ".");
     opened_release(file);
-    AWAIT(is_durable("log", "theirs, ours", 12));
+    AWAIT(is_durable("log", "theirs, our line.", 17));
+}
+
+static void test_an_append_that_fails_is_reported(void)
+{
+    struct opened *file = must_open(alice, "log", NEW | OPEN_APPEND);
+    stub.procedure = NFS3_WRITE;
+    stub.error = NFS3ERR_DQUOT;
+    put_text(file, "lost");
+    CHECK_EQUAL(opened_sync(file), E_QUOTA);
+    put_text(file, "kept");
+    CHECK(!opened_sync(file) && is_durable("log", "kept", 4));
+    put_text(file, "stale");
+    stub_find("log")->name[0] = 0;
+    CHECK_EQUAL(opened_sync(file), E_STALE);
+    opened_release(file);
 }
 
 static void choose_faults(void)
@@ -85,13 +109,20 @@ static void test_random_requests_agree_with_a_model(void)
     uint64_t size = 0, next = 0;
     stub_put("random", "", 0666);
     struct opened *files[] = {must_open(alice, "random", NEW), must_open(bob, "random", NEW)};
+    struct opened *appenders[] = {must_open(alice, "random", NEW | OPEN_APPEND),
+                                  must_open(bob, "random", NEW | OPEN_APPEND)};
     clock_runs = true;
     for (int step = 0; step < 4000; step++) {
         struct opened *file = files[!below(20)];
         uint32_t wanted = 1 + below(below(2) ? 300 : sizeof bytes), count;
         const uint64_t offset = below(2) && next < 600000 ? next : below(600000), choice = below(100);
         next = offset + wanted;
-        if (choice < 45) {
+        if (choice < 15 && size + wanted <= FILE_BYTES) {
+            memset(model + size, step, wanted);
+            CHECK(!opened_write(appenders[!below(4)], FILE_OFFSET_OWN, model + size, wanted, &count) &&
+                  count == wanted);
+            size += wanted;
+        } else if (choice < 45) {
             size = larger(size, next);
             for (uint32_t i = 0; i < wanted; i++)
                 model[offset + i] = (char)(step + i / 7);
@@ -122,6 +153,7 @@ int main(void)
     RUN(test_unstable_data_is_sent_again_after_a_restart);
     RUN(test_each_open_file_reports_a_late_error_once);
     RUN(test_an_append_follows_another_clients_data);
+    RUN(test_an_append_that_fails_is_reported);
     RUN(test_random_requests_agree_with_a_model);
     return 0;
 }

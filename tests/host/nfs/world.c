@@ -9,6 +9,7 @@ enum { PAGES = FILE_BYTES / PAGE_BYTES };
 enum net_mount_state reported_state;
 char reported_reason[256];
 bool clock_runs;
+struct peers peers;
 const struct identity *alice, *bob;
 static uint64_t now = SECOND;
 
@@ -75,6 +76,23 @@ int host_connect(uint16_t port, uint16_t *source_port)
     const int socket = stub.is_down ? -ETIMEDOUT : stub_connect();
     client_leave();
     return socket;
+}
+
+handle_t host_lock_end(uint64_t fsid, uint64_t fileid)
+{
+    client_enter();
+    peers.end_locks++;
+    AWAIT(!peers.holds_end && !peers.is_end_locked);
+    peers.is_end_locked = true;
+    client_leave();
+    return 1;
+}
+
+void host_unlock_end(handle_t lock)
+{
+    for (const struct stub_file *f = stub.files; f < stub.files + FILES; f++)
+        CHECK(strncmp(f->name, "log", 3) != 0 || f->durable_size == f->attributes.size);
+    peers.is_end_locked = false;
 }
 
 uint32_t host_shown_user(uint32_t uid)

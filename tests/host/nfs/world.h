@@ -42,6 +42,11 @@ extern struct stub stub;
 extern enum net_mount_state reported_state;
 extern char reported_reason[256];
 extern bool clock_runs; /* at 100 times the real speed */
+/* The cluster's other clients. */
+extern struct peers {
+    bool holds_end, is_end_locked; /* one of them appends; this client does */
+    uint32_t end_locks;            /* that this client has asked for */
+} peers;
 extern const struct identity *alice, *bob;
 
 /* stub.c */

@@ -64,6 +64,7 @@ static err_t set_attributes(struct node *node, const struct identity *who, const
 
 err_t changes_set_attributes(struct node *node, const struct identity *who, const sattr3 *values)
 {
+    TRY(appends_settle(node));
     TRY(gate_enter(&node->gate));
     const err_t err = set_attributes(node, who, values);
     gate_leave(&node->gate);

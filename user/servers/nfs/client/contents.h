@@ -44,7 +44,7 @@ err_t writes_add(struct node *node, const struct identity *who, uint64_t offset,
                  uint32_t *count_out);
 err_t writes_send(struct node *node);   /* until the server has all data, and its attributes show them */
 err_t writes_commit(struct node *node); /* until they are durable, or have failed */
-/* Blocks, and takes the gate. As writes_commit, but also for the stores of shared mappings. */
+/* Blocks, and takes the gate. As writes_commit, but also for appends and the stores of shared mappings. */
 err_t writes_flush(struct node *node);
 /* Blocks, and needs the gate. Turns the stores of shared mappings into writes. */
 void writes_collect_stores(struct node *node);
@@ -56,11 +56,23 @@ void writes_hurry(struct node *node);
 uint64_t writes_end(const struct node *node);
 /* Copies those that lie in the range over the server's bytes. */
 void writes_overlay(const struct node *node, uint64_t offset, char *to, uint64_t bytes);
+/* Counts bytes that were lost. */
+void writes_note_error(struct node *node, err_t err);
 void writes_tick(void);
+
+/* ---- appends.c ---- */
+
+struct opened;
+
+/* These three block, and the caller must not have the node's gate. Errors of the server come as for writes_add. */
+err_t appends_add(struct opened *file, const void *from, uint32_t bytes);
+err_t appends_settle(struct node *node); /* until its earlier appends are durable, or have failed */
+err_t appends_settle_all(void);
+void appends_hurry(struct node *node);
+void appends_tick(void);
 
 /* ---- locks.c ---- */
 
-struct opened;
 struct vfs_lock;
 
 /* These three block. E_FULL stands for ENOLCK. */

@@ -20,6 +20,10 @@ bool host_resolve(const char *name);
  * 1024, and from that one if it is free. */
 int host_connect(uint16_t port, uint16_t *source_port);
 
+/* Without the mutex, and blocks until no other client of the cluster appends to the file. */
+handle_t host_lock_end(uint64_t fsid, uint64_t fileid);
+void host_unlock_end(handle_t lock);
+
 /* Site ids as Shoal's. */
 uint32_t host_shown_user(uint32_t uid);
 uint32_t host_shown_group(uint32_t gid);

@@ -204,6 +204,7 @@ void mount_probe(void)
 void mount_tick(void)
 {
     rpc_tick(&the_mount.link);
+    appends_tick();
     writes_tick();
     locks_tick();
 }

@@ -203,6 +203,7 @@ void node_release(struct node *node)
     while (node && !--node->references) {
         struct node *parent = node->parent;
         ASSERT(!node->uses && !node->writes && !node->orphan && !node->locks && list_empty(&node->fetches));
+        ASSERT(node->placed_bytes == node->appended_bytes);
         hash_remove(&nodes, &node->by_handle);
         reads_drop_pages(node);
         pthread_cond_destroy(&node->progress);

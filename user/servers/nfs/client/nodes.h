@@ -47,6 +47,10 @@ struct node {
     struct pages *pages;
     struct list in_cached, fetches; /* reads.c */
     struct writes *writes;          /* writes.c; NULL while the server has everything durably */
+    struct batch *batch;            /* appends.c: the one that still grows */
+    uint64_t appended_bytes, placed_bytes;
+    bool is_placing;
+    bool is_mapped; /* by a shared mapping */
     err_t write_error;
     uint32_t write_errors, reported_errors;
     const struct identity *storer; /* a shared mapping of this user may have pinned pages */

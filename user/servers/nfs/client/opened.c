@@ -26,6 +26,7 @@ struct opened *opened_create(struct node *node, const struct client *client, uin
                          .errors_at_write = node->write_errors,
                          .errors_at_sync = flags & OPEN_TRUNCATE ? node->write_errors : node->reported_errors};
     gate_init(&o->gate);
+    list_init(&o->in_batch);
     node_use(node);
     hash_insert(&files, &o->by_id, o->id);
     return o;
@@ -49,8 +50,11 @@ void opened_release(struct opened *o)
     locks_close(o);
     if (o->flags & OPEN_WRITE && o->node->storer)
         (void)writes_flush(o->node);
-    if (o->flags & OPEN_WRITE)
+    if (o->flags & OPEN_WRITE) {
+        appends_hurry(o->node);
         writes_hurry(o->node);
+    }
+    list_remove(&o->in_batch);
     client_work_for(caller);
     listing_clear(&o->listing);
     pthread_cond_destroy(&o->gate.opened);
@@ -100,6 +104,7 @@ err_t opened_read(struct opened *o, uint64_t offset, void *to, uint32_t bytes, u
 {
     *count_out = 0;
     TRY(check_use(o, OPEN_READ));
+    TRY(appends_settle(o->node));
     if (offset != FILE_OFFSET_OWN)
         return transfer_error(read_at(o, offset, to, bytes, count_out));
     TRY(gate_enter(&o->gate));
@@ -117,15 +122,24 @@ static err_t take_error(struct node *node, uint32_t *reported)
     return node->write_error;
 }
 
-/* With the node's gate. NFS has no append, so the end is the latest that this client can know. */
+/* A shared mapping must show the bytes at once. */
+static err_t append(struct opened *o, const void *from, uint32_t bytes, uint32_t *count_out)
+{
+    TRY(appends_add(o, from, bytes));
+    *count_out = bytes;
+    if (!(o->flags & OPEN_DIRECT) && !o->node->is_mapped)
+        return E_OK;
+    TRY(appends_settle(o->node));
+    return take_error(o->node, &o->errors_at_write);
+}
+
+/* With the node's gate. */
 static err_t write_at(struct opened *o, uint64_t offset, const void *from, uint32_t bytes, uint32_t *count_out)
 {
     struct node *node = o->node;
-    const bool is_own = offset == FILE_OFFSET_OWN, appends = is_own && o->flags & OPEN_APPEND;
-    if (appends && !node->writes)
-        TRY(node_fetch_attributes(node, o->who));
+    const bool is_own = offset == FILE_OFFSET_OWN;
     if (is_own)
-        offset = appends ? node->bytes : o->position;
+        offset = o->position;
     if (offset >= the_mount.file_bytes_max)
         return E_TOO_BIG;
     TRY(writes_add(node, o->who, offset, from, (uint32_t)smaller(bytes, the_mount.file_bytes_max - offset), count_out));
@@ -141,6 +155,9 @@ err_t opened_write(struct opened *o, uint64_t offset, const void *from, uint32_t
     *count_out = 0;
     TRY(check_use(o, OPEN_WRITE));
     TRY(transfer_error(take_error(o->node, &o->errors_at_write)));
+    if (offset == FILE_OFFSET_OWN && o->flags & OPEN_APPEND)
+        return transfer_error(append(o, from, bytes, count_out));
+    TRY(appends_settle(o->node));
     TRY(gate_enter(&o->node->gate));
     const err_t err = write_at(o, offset, from, bytes, count_out);
     gate_leave(&o->node->gate);
@@ -153,6 +170,8 @@ err_t opened_seek(struct opened *o, int64_t offset, uint32_t whence, uint64_t *p
     int64_t position;
     if (whence > FROM_END)
         return E_INVALID;
+    if (whence == FROM_END || !list_empty(&o->in_batch))
+        TRY(appends_settle(o->node));
     if (whence == FROM_END)
         TRY(node_refresh(o->node, o->who));
     const uint64_t bases[] = {0, o->position, o->node->bytes};
@@ -183,6 +202,7 @@ err_t opened_sync(struct opened *o)
 /* The server sets the times of a write when it gets the write. */
 err_t file_describe(struct node *node, const struct client *client, struct file_attributes *attributes_out)
 {
+    TRY(appends_settle(node));
     if (node->writes) {
         TRY(gate_enter(&node->gate));
         const err_t err = writes_send(node);

@@ -15,6 +15,8 @@ struct opened {
     uint32_t user;  /* Shoal's id of the opener */
     uint32_t flags; /* enum open_flags, and OPEN_BIND_BITS */
     uint64_t position;
+    struct list in_batch; /* while its last append is not placed. Then the position becomes that append's end */
+    uint32_t end_in_batch;
     struct gate gate; /* for the position and the listing */
     struct reader reader;
     struct listing listing;

@@ -98,7 +98,7 @@ static struct extent *insert(struct node *node, struct list *after, uint64_t off
     return e;
 }
 
-static void note_error(struct node *node, err_t err)
+void writes_note_error(struct node *node, err_t err)
 {
     node->write_error = err;
     node->write_errors++;
@@ -109,7 +109,7 @@ static void retire(struct extent *e, err_t err)
 {
     struct writes *w = e->node->writes;
     if (err)
-        note_error(e->node, err);
+        writes_note_error(e->node, err);
     reads_spoil(e->node, e->offset, end_of(e));
     set_state(e, DIRTY);
     w->counts[DIRTY]--;
@@ -303,6 +303,7 @@ err_t writes_commit(struct node *node)
 
 err_t writes_flush(struct node *node)
 {
+    TRY(appends_settle(node));
     if (!node->writes && !node->storer)
         return E_OK;
     TRY(gate_enter(&node->gate));
@@ -314,6 +315,7 @@ err_t writes_flush(struct node *node)
 
 err_t writes_commit_all(void)
 {
+    TRY(appends_settle_all());
     while (!list_empty(&unwritten)) {
         hurry_older_than(0);
         TRY(client_wait(&freed));
@@ -454,7 +456,7 @@ void writes_collect_stores(struct node *node)
                 err = add(node, node->storer, at, page, bytes, true, &(uint32_t){0});
             host_pages_release(node->pages, at);
             if (err)
-                note_error(node, err);
+                writes_note_error(node, err);
         }
     }
     client_work_for(caller);

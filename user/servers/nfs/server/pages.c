@@ -112,10 +112,12 @@ static void drop(struct pages *p)
     struct node *node = p->node;
     cache_table_remove(&mappings, &p->cache);
     p->who = NULL;
-    if (p->is_sealed)
+    if (p->is_sealed) {
         host_pages_destroy(p);
-    else
+    } else {
         node->storer = NULL;
+        node->is_mapped = false;
+    }
     node_end_use(node);
 }
 
@@ -273,6 +275,7 @@ err_t serve_memory(struct request *r, const struct file_memory_in *in, struct fi
         return E_ACCESS;
     if (node->storer && node->storer != file->who && may_store)
         TRY(writes_flush(node));
+    TRY(appends_settle(node));
     TRY(node_refresh(node, file->who));
     if (!is_shared && (node->storer || !node->bytes))
         return node->storer ? E_BUSY : E_NOT_SUPPORTED;
@@ -283,6 +286,7 @@ err_t serve_memory(struct request *r, const struct file_memory_in *in, struct fi
         cache_table_add(&mappings, &p->cache, p->cache.memory, id_of_node(node));
         node_use(node);
     }
+    node->is_mapped |= is_shared;
     p->who = file->who;
     p->cache.used_ns = host_now();
     if (may_store)

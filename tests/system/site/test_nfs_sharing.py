@@ -1,0 +1,88 @@
+"""One export for several nodes and users: appends, renamed directories, a full disk, and the loss of a node or a mount."""
+import pytest
+from access_clients import Visitor, ok
+from clusters import booted
+from nfs_site import HOST, cluster_with_server, needs_root
+
+pytestmark = needs_root
+
+
+@pytest.fixture(scope="module")
+def site():
+    with cluster_with_server("test_nfs_sharing", 3, mem=256) as (shell, server):
+        server.kill()
+        server.shell(f"mount -t tmpfs -o size=1m none {server.folder}/home")
+        server.start()
+        (server.folder / "open").chmod(0o777)
+        shell.all_ready()
+        shell(f"mount add open {HOST}:/open && mount add small {HOST}:/home")
+        shell.until(lambda: all("small" in shell("ls /net", node) for node in (2, 3)), "all nodes have the mounts")
+        yield shell, server
+
+
+@pytest.fixture(scope="module")
+def sh(site):
+    return site[0]
+
+
+@pytest.fixture(scope="module")
+def files(site):
+    return site[1].folder / "open"
+
+
+@pytest.fixture(scope="module")
+def alice(sh, tmp_path_factory):
+    visitor = Visitor(sh.cluster, tmp_path_factory.mktemp("alice"))
+    ok(sh.cluster.ssh(1, "access add-key alice --role account", visitor.public))
+    sh("access site set alice 1001 100")
+    return visitor
+
+
+def test_tasks_on_three_nodes_share_an_output_file(alice, files):
+    script = ("touch at$SHOAL_RANK; until [ -e at0 -a -e at1 -a -e at2 ]; do sleep 0.1; done;"
+              "seq 2000 | while read n; do echo $SHOAL_RANK.$n; done")
+    options = "--name shared --count 3 --per-node 1 --directory . --output out"
+    ok(alice(f"cd /net/open; run --job {options} sh -c '{script}'; job wait shared"))
+    lines = (files / "out").read_text().split()
+    assert len(lines) == 6000
+    for rank in "012":
+        assert [line for line in lines if line[0] == rank] == [f"{rank}.{number}" for number in range(1, 2001)]
+
+
+def test_short_appends_from_three_nodes_all_stay(alice, files):
+    script = "for i in $(seq 30); do echo $0.$i >>results || exit; done"
+    ok(alice(f"cd /net/open; for node in 1 2 3; do on $node sh -c '{script}' $node & done; wait"))
+    assert sorted((files / "results").read_text().split()) == sorted(f"{node}.{i}" for node in "123" for i in range(1, 31))
+
+
+def test_a_run_does_not_overwrite_the_results_that_were_moved_away(alice, files):
+    ok(alice("cd /net/open; for i in 1 2 3; do mkdir run; sleep 0.1; on 2 sh -c \"echo $i >run/result\"; mv run run$i; done"))
+    assert [(files / f"run{i}/result").read_text() for i in "123"] == ["1\n", "2\n", "3\n"]
+
+
+def test_a_full_export_fails_each_writer(sh, alice):
+    ok(alice("cd /net/small; head -c 500000 /dev/zero >mapped; truncate -s 2M sparse; : >log"))
+    for command in ("head -c 2000000 /dev/zero >large", "echo x >new", "echo x >>log", "seq 9 | tee -a log", "cp mapped copy",
+                    "dd if=mapped of=copy conv=fsync", "on 2 seq 9 >remote", "tar -cf archive mapped",
+                    "mapped_file fill sparse true"):
+        failed = alice(f"cd /net/small; {command}")
+        assert failed.returncode and b"No space" in failed.stderr, command
+    assert ok(alice("cd /net/small; rm large; echo x >>log; cat log")) == "x\n"
+
+
+def test_removing_a_mount_keeps_earlier_writes_and_fails_later_ones(sh, files):
+    sh(f"mount add gone {HOST}:/open")
+    text = sh("{ echo first; mount remove gone; while service | grep -q nfs-gone; do sleep 0.2; done; echo second; } |"
+              "tee -a /net/gone/appended >/net/gone/written", status=1)
+    assert "rror" in text and (files / "appended").read_text() == (files / "written").read_text() == "first\n"
+
+
+def test_a_backup_has_the_mounts_the_site_ids_and_the_relay(sh, alice, logs):
+    settings = "mount list | awk '{ print $1, $2, $3 }'; access site list; access mail status"
+    sh(f"access mail relay {HOST} --domain site.test --security none")
+    whole = sh.cluster.ssh(1, "backup --all --quiet")
+    with booted(logs, 1) as new:
+        ok(new.ssh(1, "restore -", whole.stdout))
+        restored = ok(new.ssh(1, settings))
+    assert restored == ok(sh.cluster.ssh(1, settings))
+    assert all(word in restored for word in ("/net/small", "1001", "site.test"))

@@ -1,0 +1,233 @@
+/* Appends. NFS has none: each WRITE names its offset, so two nodes would write at the same end. Appended bytes
+ * therefore wait in a *batch*, which has no offset until it is *placed*.
+ *
+ * 1. A batch is placed under a lock of the cluster. Its holder asks the server for the file's end, writes there, and
+ *    releases the lock only when the bytes are durable. A restart of the server so cannot move the end back.
+ * 2. A file's batches are placed in order, and each is one user's. A request's bytes are never split between two.
+ * 3. Any other use of the file's size or contents first waits for the bytes that were appended before it.
+ * 4. Threads of a pool place the batches, so a caller that leaves cannot leave a lock behind. */
+#include <base/compare.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "host.h"
+#include "opened.h"
+
+#define DELAY_NS    SECOND
+#define PLACERS_MAX 32u
+#define BATCH_SHARE 8u /* of the limit of unwritten bytes */
+#define TOTAL_SHARE 2u
+
+struct batch {
+    struct list in_queue;
+    struct list files; /* whose position is in it */
+    struct node *node;
+    const struct identity *who;
+    uint64_t since_ns;
+    uint32_t bytes, capacity;
+    bool is_due;
+    char *data;
+};
+
+static struct list young = LIST_INIT(young), due = LIST_INIT(due); /* each has the oldest first */
+static pthread_cond_t has_work = PTHREAD_COND_INITIALIZER, has_placed = PTHREAD_COND_INITIALIZER;
+static uint32_t placers, idle_placers;
+static uint64_t held_bytes;
+
+static struct batch *batch_of(const struct list *item)
+{
+    return container_of(item, struct batch, in_queue);
+}
+
+/* ---- placing ---- */
+
+static struct batch *next_to_place(void)
+{
+    list_for_each(item, &due) if (!batch_of(item)->node->is_placing) return batch_of(item);
+    return NULL;
+}
+
+static void placing_thread(void *unused);
+
+/* If no thread can start, the next tick tries again. */
+static void wake_placer(void)
+{
+    if (!next_to_place())
+        return;
+    if (idle_placers)
+        pthread_cond_signal(&has_work);
+    else if (placers < PLACERS_MAX && host_start_thread(placing_thread, NULL))
+        placers++;
+}
+
+/* With the node's gate. */
+static err_t write_at_end(const struct batch *b, uint64_t *offset_out)
+{
+    struct node *node = b->node;
+    uint32_t count;
+    const err_t err = node_fetch_attributes(node, b->who);
+    *offset_out = node->bytes;
+    TRY(err);
+    TRY(writes_add(node, b->who, *offset_out, b->data, b->bytes, &count));
+    TRY(writes_commit(node));
+    return count == b->bytes ? E_OK : E_NO_MEMORY;
+}
+
+/* The batch still grows while it waits for the lock. */
+static void place(struct batch *b)
+{
+    struct node *node = b->node;
+    const uint64_t fsid = node->attributes.fsid, fileid = node->attributes.fileid;
+    uint64_t offset;
+    client_leave();
+    const handle_t lock = host_lock_end(fsid, fileid);
+    client_enter();
+    ASSERT(node->batch == b && node->placed_bytes + b->bytes == node->appended_bytes);
+    node->batch = NULL;
+    pthread_cond_broadcast(&has_placed);
+    (void)gate_enter(&node->gate);
+    const err_t err = write_at_end(b, &offset);
+    gate_leave(&node->gate);
+    host_unlock_end(lock);
+    if (err)
+        writes_note_error(node, err);
+    while (!list_empty(&b->files)) {
+        struct opened *o = container_of(list_pop(&b->files), struct opened, in_batch);
+        o->position = offset + o->end_in_batch;
+    }
+    node->placed_bytes += b->bytes;
+}
+
+static void placing_thread(void *unused)
+{
+    for (client_enter();;) {
+        struct batch *b;
+        idle_placers++;
+        while (!(b = next_to_place()))
+            (void)client_wait(&has_work);
+        idle_placers--;
+        list_remove(&b->in_queue);
+        b->node->is_placing = true;
+        wake_placer();
+        place(b);
+        b->node->is_placing = false;
+        pthread_cond_broadcast(&has_placed);
+        held_bytes -= b->capacity;
+        node_release(b->node);
+        free(b->data);
+        free(b);
+    }
+}
+
+void appends_hurry(struct node *node)
+{
+    struct batch *b = node->batch;
+    if (!b || b->is_due)
+        return;
+    b->is_due = true;
+    list_remove(&b->in_queue);
+    list_append(&due, &b->in_queue);
+    wake_placer();
+}
+
+static void hurry_older_than(uint64_t ns)
+{
+    while (!list_empty(&young) && host_now() - batch_of(young.next)->since_ns >= ns)
+        appends_hurry(batch_of(young.next)->node);
+}
+
+void appends_tick(void)
+{
+    hurry_older_than(DELAY_NS);
+    wake_placer();
+}
+
+/* ---- waiting ---- */
+
+err_t appends_settle(struct node *node)
+{
+    const uint64_t wanted = node->appended_bytes;
+    appends_hurry(node);
+    while (node->placed_bytes < wanted)
+        TRY(client_wait(&has_placed));
+    return E_OK;
+}
+
+err_t appends_settle_all(void)
+{
+    while (held_bytes) {
+        hurry_older_than(0);
+        TRY(client_wait(&has_placed));
+    }
+    return E_OK;
+}
+
+/* ---- adding ---- */
+
+static uint64_t batch_bytes_max(void)
+{
+    return the_mount.limits.unwritten_bytes / BATCH_SHARE;
+}
+
+static err_t await_capacity(struct node *node, const struct identity *who, uint32_t bytes)
+{
+    for (;;) {
+        const struct batch *b = node->batch;
+        if (held_bytes >= the_mount.limits.unwritten_bytes / TOTAL_SHARE)
+            hurry_older_than(0);
+        else if (b && (b->who != who || b->bytes + bytes > batch_bytes_max()))
+            appends_hurry(node);
+        else
+            return E_OK;
+        TRY(client_wait(&has_placed));
+    }
+}
+
+static bool reserve(struct batch *b, uint32_t bytes)
+{
+    if (bytes <= b->capacity)
+        return true;
+    const uint32_t capacity = (uint32_t)larger(smaller(4ull * b->capacity, batch_bytes_max()), bytes);
+    char *data = realloc(b->data, capacity);
+    if (!data)
+        return false;
+    held_bytes += capacity - b->capacity;
+    b->data = data;
+    b->capacity = capacity;
+    return true;
+}
+
+static bool begin_batch(struct node *node, const struct identity *who, uint32_t capacity)
+{
+    struct batch *b = calloc(1, sizeof *b);
+    if (!b || !reserve(b, capacity)) {
+        free(b);
+        return false;
+    }
+    b->node = node_hold(node);
+    b->who = who;
+    b->since_ns = host_now();
+    list_init(&b->files);
+    list_append(&young, &b->in_queue);
+    node->batch = b;
+    return true;
+}
+
+err_t appends_add(struct opened *o, const void *from, uint32_t bytes)
+{
+    struct node *node = o->node;
+    if (!bytes)
+        return E_OK;
+    TRY(await_capacity(node, o->who, bytes));
+    if (node->batch ? !reserve(node->batch, node->batch->bytes + bytes) : !begin_batch(node, o->who, bytes))
+        return E_NO_MEMORY;
+    struct batch *b = node->batch;
+    memcpy(b->data + b->bytes, from, bytes);
+    o->end_in_batch = b->bytes += bytes;
+    node->appended_bytes += bytes;
+    list_remove(&o->in_batch);
+    list_append(&b->files, &o->in_batch);
+    if (b->bytes >= batch_bytes_max() / 2)
+        appends_hurry(node);
+    return E_OK;
+}
