@@ -22,3 +22,9 @@ op identify 3 "The mount whose client serves this handle, and its enum net_mount
 
 op table 4 "This node's copy of the mount records, in their stored format"
   out bytes text[3800]
+
+op release_lock 5 "For the admin role. The client releases the NLM locks of this owner on the file with this NFS handle, if an earlier client on its node has left them. It calls the server as `user`. E_BUSY: a program holds them. E_NOT_FOUND: the owner is not of this client"
+  in  u32 owner
+  in  u32 user
+  in  bytes file[64]
+  fail E_ACCESS, E_BUSY, E_NOT_FOUND

@@ -39,6 +39,17 @@ static void test_only_an_earlier_process_of_this_client_loses_its_lock(void)
     CHECK_EQUAL(lock(first, FILE_LOCK_EXCLUSIVE), E_OK);
 }
 
+static void test_another_client_may_ask_only_for_a_lock_that_is_left(void)
+{
+    const nfs_fh3 handle = handle_of(first->node);
+    const uint32_t held = stub.locks->id, left = held ^ 1;
+    CHECK_EQUAL(locks_release_left(&handle, bob, held), E_BUSY);
+    CHECK_EQUAL(locks_release_left(&handle, bob, FOREIGN), E_NOT_FOUND);
+    stub.locks[1] = (struct stub_lock){left, false};
+    CHECK_EQUAL(locks_release_left(&handle, bob, left), E_OK);
+    CHECK(stub.locks->id == held && !stub.locks[1].id);
+}
+
 static void test_a_lock_is_reclaimed_after_a_restart(void)
 {
     const uint32_t id = stub.locks->id;
@@ -76,6 +87,13 @@ static void test_a_lock_ends_with_its_file(void)
     CHECK(!stub.locks->id && !first->node->locks);
 }
 
+static void test_a_lock_that_another_node_has_left_is_released(void)
+{
+    pass_seconds(1);
+    *stub.locks = (struct stub_lock){peers.left_id = FOREIGN, true};
+    CHECK_EQUAL(lock(first, FILE_LOCK_EXCLUSIVE), E_OK);
+}
+
 int main(void)
 {
     world_start();
@@ -85,9 +103,11 @@ int main(void)
     RUN(test_without_a_lock_manager_locks_fail);
     RUN(test_a_lock_brings_fresh_data_and_leaves_durable_data);
     RUN(test_only_an_earlier_process_of_this_client_loses_its_lock);
+    RUN(test_another_client_may_ask_only_for_a_lock_that_is_left);
     RUN(test_a_lock_is_reclaimed_after_a_restart);
     RUN(test_a_new_connection_alone_loses_no_lock);
     RUN(test_the_holder_of_a_lost_lock_cannot_write);
     RUN(test_a_lock_ends_with_its_file);
+    RUN(test_a_lock_that_another_node_has_left_is_released);
     return 0;
 }

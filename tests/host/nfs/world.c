@@ -95,6 +95,16 @@ void host_unlock_end(handle_t lock)
     peers.is_end_locked = false;
 }
 
+bool host_ask_to_release(uint32_t prefix, uint32_t owner, uint32_t user, const void *handle, uint32_t handle_bytes)
+{
+    client_enter();
+    const bool is_left = owner == peers.left_id;
+    if (is_left)
+        stub.locks->id = 0;
+    client_leave();
+    return is_left;
+}
+
 uint32_t host_shown_user(uint32_t uid)
 {
     return uid;

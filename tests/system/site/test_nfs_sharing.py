@@ -86,3 +86,13 @@ def test_a_backup_has_the_mounts_the_site_ids_and_the_relay(sh, alice, logs):
         restored = ok(new.ssh(1, settings))
     assert restored == ok(sh.cluster.ssh(1, settings))
     assert all(word in restored for word in ("/net/small", "1001", "site.test"))
+
+
+def test_the_lock_of_a_crashed_node_ends_when_the_node_returns(sh, files):
+    sh.cluster.type(3, "flock /net/open/lock sh -c 'touch /net/open/held; sleep 1000' &\r")
+    sh.until((files / "held").exists, "the lock is held")
+    sh("flock -n /net/open/lock true", status=1)
+    sh.cluster.kill(3)
+    sh("flock -n /net/open/lock true", status=1)
+    sh.cluster.restart(3)
+    sh.until(lambda: "free" in sh("flock -n /net/open/lock echo free; true"), "the lock is released")

@@ -84,4 +84,7 @@ void locks_close(struct opened *file);
 bool locks_are_lost(const struct opened *file);
 /* Blocks until the locks taken through this file are confirmed. E_IO if one is lost. */
 err_t locks_check(const struct opened *file);
+/* Blocks. Releases the owner's locks on a file if an earlier process of this client has left them.
+ * E_BUSY: a program holds them. E_NOT_FOUND: the owner is another client's. */
+err_t locks_release_left(const nfs_fh3 *handle, const struct identity *who, uint32_t owner);
 void locks_tick(void);

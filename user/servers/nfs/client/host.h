@@ -23,6 +23,9 @@ int host_connect(uint16_t port, uint16_t *source_port);
 /* Without the mutex, and blocks until no other client of the cluster appends to the file. */
 handle_t host_lock_end(uint64_t fsid, uint64_t fileid);
 void host_unlock_end(handle_t lock);
+/* Without the mutex, and blocks for seconds at most. Has the client with this lock prefix run locks_release_left for
+ * Shoal's `user`. Returns whether that has succeeded. */
+bool host_ask_to_release(uint32_t prefix, uint32_t owner, uint32_t user, const void *handle, uint32_t handle_bytes);
 
 /* Site ids as Shoal's. */
 uint32_t host_shown_user(uint32_t uid);

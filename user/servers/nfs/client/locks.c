@@ -8,7 +8,7 @@
  *    restarted, so each lock is then reclaimed, and its holder waits for that. One that the server has forgotten is
  *    *lost*: reads and writes through its open file fail until it is released.
  * 5. A lock with this client's prefix that no owner here has is left from an earlier process. It is released when it
- *    is in the way. */
+ *    is in the way. Only its own node can do that, so a client that meets another's lock asks that one to check. */
 #include <base/compare.h>
 #include <stdlib.h>
 #include <vfs/locks.h>
@@ -21,6 +21,7 @@
 #define WAITERS_MAX    512u /* each takes a worker */
 #define FIRST_PAUSE_NS (20 * MILLISECOND)
 #define CHECK_NS       (5 * SECOND)
+#define ASK_PAUSE_NS   SECOND /* after another client has released nothing */
 
 struct held {
     struct list in_node;
@@ -164,16 +165,27 @@ static err_t choose_id(const struct locks *l, struct held *h)
     return E_FULL;
 }
 
+static bool is_own_id(uint32_t id)
+{
+    return id - first_id() < OWNERS_MAX;
+}
+
+/* With the gate. */
+static nlmstat4 release_left(struct locks *l, const struct identity *who, uint32_t id)
+{
+    ASSERT(l->gate.is_closed && is_own_id(id) && !held_with_id(l, id));
+    return call_lock(l->node, &(struct held){.lock.last = UINT64_MAX, .who = who, .id = id}, false);
+}
+
 /* As call_test, but it releases the locks of rule 5 that it finds. */
 static nlmstat4 find_conflict(struct locks *l, const struct held *wanted, nlm4_holder *holder, bool *has_released)
 {
     for (uint32_t released = 0;;) {
         const nlmstat4 status = call_test(l->node, wanted, holder);
-        if (status != NLM4_DENIED || holder->svid - first_id() >= OWNERS_MAX || holder->svid == released ||
+        if (status != NLM4_DENIED || !is_own_id(holder->svid) || holder->svid == released ||
             held_with_id(l, holder->svid))
             return status;
-        const struct held left = {.lock.last = UINT64_MAX, .who = wanted->who, .id = released = holder->svid};
-        *has_released |= call_lock(l->node, &left, false) == NLM4_GRANTED;
+        *has_released |= release_left(l, wanted->who, released = holder->svid) == NLM4_GRANTED;
     }
 }
 
@@ -341,8 +353,8 @@ static void record(struct locks *l, struct held *wanted, struct held *spare)
         list_append(&l->held, &wanted->in_node);
 }
 
-/* With the gate. E_BUSY: the server is in its grace period. */
-static err_t try_to_set(struct locks *l, struct held wanted, bool may_be_left)
+/* With the gate. E_BUSY: the server is in its grace period. It may set *rival to the id that is in the way. */
+static err_t try_to_set(struct locks *l, struct held wanted, bool may_be_left, uint32_t *rival)
 {
     bool has_released = false;
     nlm4_holder holder;
@@ -353,7 +365,8 @@ static err_t try_to_set(struct locks *l, struct held wanted, bool may_be_left)
     struct held *copy = malloc(sizeof *copy), *spare = malloc(sizeof *spare);
     nlmstat4 status = copy && spare ? call_lock(l->node, &wanted, false) : NLM4_DENIED_NOLOCKS;
     if (status == NLM4_DENIED && may_be_left) {
-        (void)find_conflict(l, &wanted, &holder, &has_released);
+        if (find_conflict(l, &wanted, &holder, &has_released) == NLM4_DENIED)
+            *rival = holder.svid;
         status = has_released ? call_lock(l->node, &wanted, false) : status;
     }
     if (status != NLM4_GRANTED && (wanted.lock.type != FILE_UNLOCKED || status != NLM4_STALE_FH)) {
@@ -371,20 +384,47 @@ static err_t try_to_set(struct locks *l, struct held wanted, bool may_be_left)
     return E_OK;
 }
 
-static err_t set(struct locks *l, const struct held *wanted, bool waits)
+/* Without the gate, since the other client may be asking this one. */
+static bool other_client_releases(const struct opened *file, uint32_t id)
 {
-    for (uint64_t pause = FIRST_PAUSE_NS;; pause = smaller(2 * pause, SECOND)) {
+    static uint64_t next_ns;
+    if (!id || is_own_id(id) || host_now() < next_ns)
+        return false;
+    client_will_block();
+    client_leave();
+    const bool has_released =
+        host_ask_to_release(id >> OWNER_BITS, id, file->user, file->node->handle, file->node->handle_bytes);
+    client_enter();
+    if (!has_released)
+        next_ns = host_now() + ASK_PAUSE_NS;
+    return has_released;
+}
+
+/* A server may ignore a release, so each rival is asked about only once in a row. */
+static err_t set_once(const struct opened *file, const struct held *wanted, bool may_be_left)
+{
+    struct locks *l = file->node->locks;
+    for (uint32_t asked = 0, rival = 0;; asked = rival) {
         TRY(gate_enter(&l->gate));
         err_t err = writes_flush(l->node);
         if (!err)
-            err = try_to_set(l, *wanted, pause == FIRST_PAUSE_NS || pause == SECOND);
+            err = try_to_set(l, *wanted, may_be_left, &rival);
         gate_leave(&l->gate);
+        if (err != E_AGAIN || rival == asked || !other_client_releases(file, rival))
+            return err;
+    }
+}
+
+static err_t set(const struct opened *file, const struct held *wanted, bool waits)
+{
+    for (uint64_t pause = FIRST_PAUSE_NS;; pause = smaller(2 * pause, SECOND)) {
+        err_t err = set_once(file, wanted, pause == FIRST_PAUSE_NS || pause == SECOND);
         if (err != E_BUSY && (err != E_AGAIN || !waits))
             return err;
         if (err == E_AGAIN && waiters >= WAITERS_MAX)
             return E_FULL;
         waiters++;
-        err = client_pause(&l->node->progress, pause);
+        err = client_pause(&file->node->progress, pause);
         waiters--;
         TRY(err);
     }
@@ -406,7 +446,7 @@ err_t locks_set(struct opened *file, struct vfs_lock lock, bool waits)
     if (node->attributes.type != NF3REG)
         return E_FULL;
     TRY(visit(node));
-    const err_t err = set(node->locks, &wanted, waits);
+    const err_t err = set(file, &wanted, waits);
     leave(node->locks);
     return err;
 }
@@ -442,6 +482,33 @@ err_t locks_test(struct opened *file, struct vfs_lock *lock)
             break;
     }
     leave(l);
+    return err;
+}
+
+static err_t release_unless_held(struct locks *l, const struct identity *who, uint32_t id)
+{
+    TRY(gate_enter(&l->gate));
+    const err_t err = held_with_id(l, id) ? E_BUSY : error_of(release_left(l, who, id));
+    gate_leave(&l->gate);
+    return err;
+}
+
+err_t locks_release_left(const nfs_fh3 *handle, const struct identity *who, uint32_t owner)
+{
+    SCOPED_CALL call = NULL;
+    GETATTR3res result;
+    if (!is_own_id(owner))
+        return E_NOT_FOUND;
+    const struct call_text text = {.procedure = &nfs_GETATTR, .arguments = &(GETATTR3args){*handle}, .who = who};
+    TRY(rpc_call(&the_mount.link, &text, &call, &result));
+    TRY(error_of_status(result.status));
+    struct node *node = node_find(handle, &result.GETATTR3res_u.resok.obj_attributes, call->number);
+    err_t err = node ? visit(node) : E_NO_MEMORY;
+    if (!err) {
+        err = release_unless_held(node->locks, who, owner);
+        leave(node->locks);
+    }
+    node_release(node);
     return err;
 }
 

@@ -2,10 +2,8 @@
  *
  * One worker at a time is the *receiver*, so requests begin in their order: a lock is being released before the request
  * that follows its file's close. A request that blocks keeps its worker, and another becomes the receiver. */
-#include <abi/ids.h>
 #include <abi/roles.h>
 #include <base/compare.h>
-#include <idl/net_mounts.h>
 #include <malloc.h>
 #include <mounts/client.h>
 #include <os/log.h>
@@ -19,11 +17,10 @@
 
 #include "server.h"
 
-#define WORKERS_MAX       1024u
-#define PRIORITY          18u
-#define STACK_BYTES       (192u << 10)
-#define PROBE_NS          (8 * SECOND)
-#define LOCK_PREFIX_START (1u << 18) /* so that the owners' ids lie above the process ids of other clients */
+#define WORKERS_MAX 1024u
+#define PRIORITY    18u
+#define STACK_BYTES (192u << 10)
+#define PROBE_NS    (8 * SECOND)
 
 const struct mount_record *the_record;
 handle_t server_endpoint;
@@ -111,7 +108,7 @@ static err_t serve_state(struct request *r, const struct net_mounts_state_in *in
     return E_OK;
 }
 
-static const struct net_mounts_server mount_handlers = {.state = serve_state};
+static const struct net_mounts_server mount_handlers = {.state = serve_state, .release_lock = serve_release_lock};
 
 static bool is_waiting(const struct caller *caller)
 {
@@ -254,7 +251,7 @@ static uint64_t share_of_memory(uint64_t divisor, uint64_t least, uint64_t most)
 static void configure(void)
 {
     struct system_info machine = {0};
-    const uint32_t node = PROCESS_ID_NODE(os_startup()->process_id);
+    const uint32_t node = peers_own_node();
     os_control(os_startup_handle(STARTUP_SYSTEM), OP_SYSTEM_INFO, (uint64_t)&machine, 0, 0, 0);
     node_memory_bytes = machine.usable_bytes;
     snprintf(mount_path, sizeof mount_path, NET_DIRECTORY "/%s", the_record->name);
@@ -262,7 +259,7 @@ static void configure(void)
     the_mount = (struct mount){.host = the_record->host,
                                .export = the_record->export,
                                .device = mount_device(the_record),
-                               .lock_prefix = LOCK_PREFIX_START + node * NET_MOUNTS_MAX + the_record->number,
+                               .lock_prefix = peers_lock_prefix(node, the_record->number),
                                .limits = {.unwritten_bytes = share_of_memory(32, 4u << 20, 256u << 20),
                                           .names = (uint32_t)share_of_memory(32u << 10, 2048, 1u << 20),
                                           .cached_files = (uint32_t)share_of_memory(128u << 10, 512, 16384)}};

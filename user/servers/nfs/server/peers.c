@@ -1,15 +1,23 @@
-/* What the clients on different nodes settle among themselves: who appends to a file. */
+/* What the clients on different nodes settle among themselves: who appends to a file, and whose lock is left over. */
 #include <abi/cluster.h>
 #include <idl/cluster.h>
+#include <idl/net_mounts.h>
 #include <inttypes.h>
+#include <os/service.h>
 #include <os/startup.h>
 #include <stdio.h>
 #include <unistd.h>
 
 #include "server.h"
 
-#define RETRY_US         250000u
-#define WARN_AFTER_TRIES 8u
+#define LOCK_PREFIX_START (1u << 18) /* so that the owners' ids lie above the process ids of other clients */
+#define RETRY_US          250000u
+#define WARN_AFTER_TRIES  8u
+#define FIND_MS           1000u /* the other node may be down */
+#define RELEASE_MS        5000u /* its client may have to start and mount */
+#define START_PAUSE_US    20000u
+
+/* ---- appends ---- */
 
 /* The name leaves the mount out, since two mounts can have the same file. */
 handle_t host_lock_end(uint64_t fsid, uint64_t fileid)
@@ -34,4 +42,61 @@ handle_t host_lock_end(uint64_t fsid, uint64_t fileid)
 void host_unlock_end(handle_t lock)
 {
     os_handle_close(lock);
+}
+
+/* ---- locks that an earlier client has left ---- */
+
+/* The id of a process that the supervisor has started names no node. */
+uint32_t peers_own_node(void)
+{
+    struct cluster_status status;
+    uint32_t bytes;
+    while (cluster_status(os_startup_handle(STARTUP_CLUSTER), DEADLINE_NEVER, &status, sizeof status, &bytes) ||
+           !status.node)
+        usleep(RETRY_US);
+    return status.node;
+}
+
+/* Two clients with one prefix would take each other's locks for left ones, and release them. */
+uint32_t peers_lock_prefix(uint32_t node, uint32_t mount_number)
+{
+    ASSERT(node && mount_number < NET_MOUNTS_MAX);
+    return LOCK_PREFIX_START + node * NET_MOUNTS_MAX + mount_number;
+}
+
+static err_t find_client(uint32_t node, uint32_t number, uint64_t deadline, handle_t *client_out)
+{
+    char name[NET_MOUNTS_ATTACH_NAME_MAX + 1];
+    handle_t names;
+    err_t err;
+    TRY(cluster_node_service(os_startup_handle(STARTUP_CLUSTER), os_deadline_ms(FIND_MS), node, "names", &names));
+    while (!(err = net_mounts_attach(names, deadline, number, "", &number, name, client_out)) && !*client_out &&
+           os_deadline_ms(0) < deadline)
+        usleep(START_PAUSE_US);
+    os_handle_close(names);
+    return !err && !*client_out ? E_TIMED_OUT : err;
+}
+
+bool host_ask_to_release(uint32_t prefix, uint32_t owner, uint32_t user, const void *handle, uint32_t handle_bytes)
+{
+    const uint64_t deadline = os_deadline_ms(RELEASE_MS);
+    const uint32_t index = prefix - LOCK_PREFIX_START;
+    handle_t client;
+    if (prefix < peers_lock_prefix(1, 0) ||
+        find_client(index / NET_MOUNTS_MAX, index % NET_MOUNTS_MAX, deadline, &client))
+        return false;
+    const err_t err = net_mounts_release_lock(client, deadline, owner, user, handle, handle_bytes);
+    os_handle_close(client);
+    return !err;
+}
+
+err_t serve_release_lock(struct request *r, const struct net_mounts_release_lock_in *in,
+                         struct net_mounts_release_lock_out *out)
+{
+    const struct identity *who;
+    if (r->badge)
+        return E_ACCESS;
+    TRY(mount_await());
+    TRY(site_identity(in->user, &who));
+    return locks_release_left(&(nfs_fh3){{in->file_length, (char *)in->file}}, who, in->owner);
 }

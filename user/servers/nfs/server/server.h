@@ -3,6 +3,7 @@
 
 #include <idl/direct_read.h>
 #include <idl/file.h>
+#include <idl/net_mounts.h>
 #include <mounts/record.h>
 #include <os/syscall.h>
 #include <vfs/serve.h>
@@ -34,6 +35,12 @@ extern char mount_path[sizeof NET_DIRECTORY + NET_MOUNT_NAME_MAX + 1];
 
 /* site.c */
 err_t site_identity(uint32_t user, const struct identity **who_out);
+
+/* peers.c */
+uint32_t peers_own_node(void); /* blocks until the node has a number */
+uint32_t peers_lock_prefix(uint32_t node, uint32_t mount_number);
+err_t serve_release_lock(struct request *r, const struct net_mounts_release_lock_in *in,
+                         struct net_mounts_release_lock_out *out);
 
 /* serve_paths.c, serve_files.c */
 extern const struct names_server path_handlers;
