@@ -3,19 +3,18 @@ import hashlib
 import json
 import os
 import shlex
-import shutil
 import struct
 import subprocess
 import zlib
 
 import pytest
 from access_clients import Visitor, ok, run, shell
+from apt_mirror import image_with_apt, make_mirror
 from clusters import booted
-from images import SHELL, add_image, debian_image
+from images import add_image
 from limits import HANG_S
 from shoalimages import imagefile
 
-APT = (*SHELL, "busybox", "diffutils", "dpkg", "passwd", "util-linux", "apt")
 RANDOM = hashlib.shake_128(b"").digest(300_001)
 PASSWD = "root:x:0:0::/root:/bin/sh\ndaemon:x:7:8::/:/bin/sh\n"
 
@@ -229,39 +228,8 @@ def test_many_files_and_more_bytes_than_memory(alice):
         "9000", "1", "9000", str((300 << 20) + 4), "end"]
 
 
-def prepare_apt(root):
-    (root / "var/lib/dpkg/status").touch()
-    for folder in "var/cache/apt/archives/partial", "var/lib/apt/lists/partial", "root":
-        (root / folder).mkdir(parents=True, exist_ok=True)
-    for name in "passwd", "group":
-        master = root / f"usr/share/base-passwd/{name}.master"
-        (root / "etc" / name).unlink()
-        shutil.copy(master, root / "etc" / name)
-    shutil.rmtree(root / "etc/apt/sources.list.d")
-    (root / "etc/apt/apt.conf.d/70debconf").unlink(missing_ok=True)
-    (root / "etc/apt/sources.list").write_text("deb [trusted=yes] http://127.0.0.1:8080 ./\n")
-
-
-def make_mirror(folder):
-    """One package, whose script adds a user and writes a file as that user."""
-    control = "Package: greet\nVersion: 1\nArchitecture: all\nMaintainer: Nobody <nobody@example.org>\nDescription: test\n"
-    script = """#!/bin/sh -e
-        groupadd -g 321 greeter; useradd -u 123 -g greeter greeter; install -d -o greeter -g greeter /var/lib/greet
-        setpriv --reuid 123 --regid 321 --clear-groups sh -ec 'cd /var/lib/greet; echo hallo >word; sed -i s/a/e/ word'\n"""
-    for name, text in {"DEBIAN/control": control, "DEBIAN/postinst": script,
-                       "usr/bin/greet": "#!/bin/sh\necho $(cat /var/lib/greet/word) $SLURM_ARRAY_TASK_ID\n"}.items():
-        path = folder / "package" / name
-        path.parent.mkdir(parents=True, exist_ok=True)
-        path.write_text(text)
-        path.chmod(0o755)
-    ok(run("dpkg-deb", "--root-owner-group", "--build", folder / "package", folder / "greet.deb"))
-    package = (folder / "greet.deb").read_bytes()
-    index = f"{control}Filename: greet.deb\nSize: {len(package)}\nSHA256: {hashlib.sha256(package).hexdigest()}\n"
-    return {"greet.deb": package, "Packages": index.encode()}
-
-
 def test_an_account_installs_a_package_and_runs_an_array(cluster, alice, tmp_path):
-    add_image(cluster, "debian", debian_image(APT, prepare_apt))
+    add_image(cluster, "debian", image_with_apt())
     for name, data in make_mirror(tmp_path).items():
         ok(run(*alice.ssh, f"mkdir -p mirror; cat >mirror/{name}", stdin=data))
     with start(alice, "image run debian sh -c 'busybox httpd -f -p 127.0.0.1:8080 -h mirror & cat; kill $!'"):

@@ -1,4 +1,4 @@
-"""aiosmtpd as the site's relay. It listens on loopback, which the nodes reach as HOST."""
+"""aiosmtpd as the site's relay. By default it listens on loopback, which the nodes reach as HOST."""
 import asyncio
 import contextlib
 import ctypes
@@ -31,7 +31,7 @@ def own_network():
 
 
 def make_certificates(folder):
-    """`ca` has signed `relay` for HOST and `elsewhere` for another address. `stranger` has signed nothing."""
+    """`ca` has signed `relay` for HOST and smtp.site.test, and `elsewhere` for another address. `stranger` has signed nothing."""
     def make(name, *options):
         subprocess.run(["openssl", "req", "-x509", "-nodes", "-subj", f"/CN={name}", "-keyout", folder / f"{name}.key",
                         "-out", folder / f"{name}.pem", *options], check=True, capture_output=True)
@@ -39,15 +39,15 @@ def make_certificates(folder):
     signed = ("-CA", folder / "ca.pem", "-CAkey", folder / "ca.key", "-addext", "basicConstraints=CA:FALSE", "-addext")
     make("ca", *curve)
     make("stranger", *curve)
-    make("relay", "-newkey", "rsa:2048", *signed, f"subjectAltName=IP:{HOST}")
+    make("relay", "-newkey", "rsa:2048", *signed, f"subjectAltName=IP:{HOST},DNS:smtp.site.test")
     make("elsewhere", *curve, *signed, "subjectAltName=IP:192.0.2.1")
 
 
 class Relay:
-    def __init__(self, folder):
+    def __init__(self, folder, address="127.0.0.1"):
         self.folder, self.controller, self.mails, self.refusals = folder, None, [], dict(REFUSALS)
-        self.stalls, self.stalled = False, 0
-        with socket.create_server(("127.0.0.1", 0)) as unused:
+        self.address, self.stalls, self.stalled = address, False, 0
+        with socket.create_server((address, 0)) as unused:
             self.port = unused.getsockname()[1]
 
     def start(self, security="none", certificate="relay", newest=ssl.TLSVersion.TLSv1_3, without=(), logs_in=False):
@@ -57,7 +57,7 @@ class Relay:
         context.maximum_version = newest
         options = {"none": {}, "starttls": {"tls_context": context, "require_starttls": True},
                    "tls": {"ssl_context": context, "auth_require_tls": False}}[security]
-        self.controller = Controller(self, hostname="127.0.0.1", port=self.port, server_hostname="relay.site.test",
+        self.controller = Controller(self, hostname=self.address, port=self.port, server_hostname="relay.site.test",
                                      authenticator=self.check, auth_required=logs_in, auth_exclude_mechanism=without, **options)
         self.controller.start()
 

@@ -9,6 +9,7 @@ import tempfile
 import clusters
 import pytest
 from job_cluster import Shell
+from limits import HANG_S
 from rack import Terminal
 from shoalcluster import paths, qemu
 from site_network import until
@@ -32,7 +33,7 @@ class NfsServer:
     test can change the files directly. `network` is a process whose network namespace it shares; else it has its own."""
 
     def __init__(self, logs, network=None):
-        self.logs, self.terminals, self.ganesha = logs, [], None
+        self.logs, self.terminals, self.ganesha, self.variables = logs, [], None, []
         self.private = tempfile.TemporaryDirectory(prefix="shoal-nfs")
         self.folder = pathlib.Path(self.private.name)
         self.folder.chmod(0o755)
@@ -79,8 +80,8 @@ class NfsServer:
             self.run("statd", ["rpc.statd", "--foreground", "--no-notify"])
             until(lambda: self.answers("status"))
         (self.folder / "pid").unlink(missing_ok=True)
-        self.ganesha = self.run("ganesha", ["ganesha.nfsd", "-F", "-L", "STDERR", "-f", self.folder / "ganesha.conf",
-                                            "-p", self.folder / "pid"])
+        self.ganesha = self.run("ganesha", ["env", *self.variables, "ganesha.nfsd", "-F", "-L", "STDERR",
+                                            "-f", self.folder / "ganesha.conf", "-p", self.folder / "pid"])
         self.ganesha.expect("NFS SERVER INITIALIZED")
 
     def kill(self):
@@ -100,6 +101,33 @@ class NfsServer:
         for terminal in reversed(self.terminals):
             terminal.cut_power()
         self.private.cleanup()
+
+
+class NfsServerThatLosesPower(NfsServer):
+    """A killed server loses nothing, since this machine keeps its page cache. This one loses what it has not synced.
+    All files of /home must be written through it, from their start to their end."""
+
+    def __init__(self, logs, network):
+        super().__init__(logs, network)
+        self.synced, self.fatal, self.lost_bytes = self.folder / "synced", self.folder / "fatal", 0
+        self.synced.touch()
+        self.synced.chmod(0o666)  # the server's threads take their clients' ids
+        library = self.folder / "synced_sizes.so"
+        subprocess.run(["cc", "-shared", "-fPIC", "-o", library, pathlib.Path(__file__).with_name("synced_sizes.c")], check=True)
+        self.variables = [f"LD_PRELOAD={library}", f"SYNCED_SIZES={self.synced}", f"FATAL_SIZE={self.fatal}"]
+
+    @contextlib.contextmanager
+    def losing_power(self, at_size):
+        """Ends once the server has died, which it does when it is to sync a file of more than `at_size` bytes."""
+        self.fatal.write_text(str(at_size))
+        yield
+        assert self.ganesha.process.wait(HANG_S) == -signal.SIGKILL
+        self.fatal.unlink()
+        durable = dict(sorted(tuple(map(int, line.split())) for line in self.synced.read_text().splitlines()))
+        for path in filter(pathlib.Path.is_file, (self.folder / "home").rglob("*")):
+            if lost := path.stat().st_size - durable.get(path.stat().st_ino, 0):
+                self.lost_bytes += lost
+                os.truncate(path, path.stat().st_size - lost)
 
 
 @contextlib.contextmanager

@@ -9,7 +9,6 @@ import struct
 import subprocess
 import threading
 import time
-from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from limits import HANG_S
@@ -48,14 +47,20 @@ class Host:
     def run(self, name, command):
         return self.rack.run(name, command, self.namespace)
 
+    @contextlib.contextmanager
+    def entered(self):
+        """The sockets and threads that are made meanwhile stay on this host."""
+        libc = ctypes.CDLL(None)
+        with open("/proc/thread-self/ns/net") as original, open(f"/proc/{self.namespace}/ns/net") as namespace:
+            assert libc.setns(namespace.fileno(), CLONE_NEWNET) == 0
+            try:
+                yield
+            finally:
+                assert libc.setns(original.fileno(), CLONE_NEWNET) == 0
+
     def socket(self, kind=socket.SOCK_STREAM):
-        """A socket stays in the namespace of the thread that made it."""
-        def make():
-            with open(f"/proc/{self.namespace}/ns/net") as namespace:
-                assert ctypes.CDLL(None).setns(namespace.fileno(), CLONE_NEWNET) == 0
+        with self.entered():
             return socket.socket(socket.AF_INET, kind)
-        with ThreadPoolExecutor(1) as thread:
-            return thread.submit(make).result()
 
     def listen(self, port, greeting):
         """Sends the greeting with the client's address and port, and then echoes."""
@@ -136,7 +141,8 @@ class Site(Rack):
         self.boot_host.shell("echo 0 >/proc/sys/net/ipv4/ip_forward")  # a new namespace inherits this machine's setting
         self.plug_uplink()
         self.outside.listen(80, "site")
-        self.outside.run("site-dns", [*DNSMASQ, "--host-record=mirror.site.test," + OUTSIDE, "--local=/test/"]).expect("started")
+        names = "mirror.site.test,nfs.site.test,smtp.site.test"
+        self.outside.run("site-dns", [*DNSMASQ, f"--host-record={names},{OUTSIDE}", "--local=/test/"]).expect("started")
         self.resolver = folder / "resolv.conf"
         self.resolver.write_text(f"nameserver {OUTSIDE}\nsearch site.test\n")
         subprocess.run(["cc", "-shared", "-fPIC", "-o", folder / "clock_state.so", Path(__file__).with_name("clock_state.c")],

@@ -105,12 +105,12 @@ class Rack:
         server.expect("ready: power the machines on")
         return server
 
-    def power_on(self, number, nic, disk=None, firmware=qemu.firmware(), bridge="br0", extra=()):
+    def power_on(self, number, nic, disk=None, firmware=qemu.firmware(), bridge="br0", extra=(), disk_bytes=64 << 20):
         """The disk and the firmware variables stay from one power-on to the next."""
         variables, image = self.folder / f"variables{number}", self.folder / f"disk{number}"
         if not image.exists():
             image.touch()
-            os.truncate(image, 64 << 20)
+            os.truncate(image, disk_bytes)
         if number not in self.cabled:
             self.cabled.add(number)
             self.shell(f"ip tuntap add tap{number} mode tap; ip link set tap{number} master {bridge} up")
