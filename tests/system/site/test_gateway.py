@@ -78,6 +78,14 @@ def test_nodes_reach_the_site_and_the_site_reaches_only_the_forwarded_ports(site
     assert site.outside.call("192.0.2.71", 22) == ""
 
 
+def test_a_source_port_that_is_taken_is_replaced_by_one_on_its_side_of_1024(site):
+    nodes = site.add_nodes(SHOAL, SHOAL, SHOAL)
+    site.serve(*GATEWAY)
+    for port in 1, 511, 512, 1023, 1024, 65535:
+        seen = {int(node.call(OUTSIDE, 80, source_port=port).split()[-1]) for node in nodes}
+        assert [other < 1024 for other in seen] == [port < 1024] * 3
+
+
 def test_the_forward_follows_a_node_that_answers(site):
     other, second, third = nodes = site.add_nodes("SSH-2.0-dropbear", SHOAL, SHOAL)
     server = site.serve(*GATEWAY, "--ssh-port", "22", "--https-port", "0")
