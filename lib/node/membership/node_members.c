@@ -4,6 +4,7 @@
 #include "../node_state.h"
 
 #define LOOK_NS         (SECOND_NS / 10)
+#define LOGS_PER_LOOK   128u             /* while nothing changes, each so many logs add LOOK_NS to the pause */
 #define BEHIND_MAX      256u             /* entries that a log may lack and yet count as caught up */
 #define HEARD_NS        (4 * SECOND_NS)  /* raft must have heard it within */
 #define ANSWERS_IN      2u               /* heartbeats */
@@ -495,6 +496,7 @@ void node_members_lead(struct node *n, bool begins)
     struct members *m = &n->members;
     struct members_decision decision;
     struct raft_status s;
+    const uint64_t generation = m->question.generation;
     if (begins) {
         memset(m->good, 0, sizeof(m->good));
         m->changes_seen = m->voters_seen = UINT64_MAX; /* so the generation rises too */
@@ -509,6 +511,8 @@ void node_members_lead(struct node *n, bool begins)
     look(n, &s);
     if (n->now_ns >= m->look_due_ns) {
         m->look_due_ns = n->now_ns + LOOK_NS;
+        if (m->question.generation == generation && !m->ask.active && !m->question.view.busy)
+            m->look_due_ns += m->question.view.count / LOGS_PER_LOOK * LOOK_NS;
         members_maintain(&m->question.view, &decision);
         if (decision.change)
             carry_out(n, &decision.what, decision.why);
