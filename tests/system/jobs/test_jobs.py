@@ -36,6 +36,12 @@ def test_foreground_output_is_whole_lines(sh):
     assert full.endswith("run: cannot write the output: No space left on device\n1\n")
 
 
+def test_a_task_reads_from_dev_null(sh):
+    sh("run --job --name no-input sh -c 'test -c /dev/stdin && test /dev/stdin -ef /dev/null && cat && echo empty'")
+    sh("job wait no-input")
+    assert sh("job logs no-input") == "empty\n"
+
+
 def test_foreground_bursts_spread_and_all_start(sh):
     assert len(set(re.findall(r"node\d", sh("run uname -n & " * 6 + "wait", node=2)))) == 3
     assert sh("run -n 50 barrier everyone 50") == ""

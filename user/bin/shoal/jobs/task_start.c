@@ -296,8 +296,6 @@ int task_start_run(int argc, char **argv)
         set_variable("SLURM_TASK_PID", "%d", (int)getpid());
     if (s.is_step)
         keep_stream_of_srun();
-    if (s.is_slurm && !s.streams[STDIN_FILENO]) /* as in Slurm; epoll rejects the empty pipe that a task gets */
-        s.streams[STDIN_FILENO] = "/dev/null";
     if (!open_streams(&s, &values)) {
         if (s.is_slurm)
             raise(SIGNAL_NO_STREAM);

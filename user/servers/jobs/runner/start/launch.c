@@ -1,10 +1,13 @@
 /* Starts a task's process: its arguments, environment, limits and handles. */
+#include <abi/file.h>
 #include <abi/launch.h>
 #include <abi/mounts.h>
 #include <abi/posix.h>
 #include <base/assert.h>
 #include <base/format.h>
 #include <idl/control.h>
+#include <idl/names.h>
+#include <idl/process.h>
 #include <images/start.h>
 #include <jobs/ending.h>
 #include <jobs/sink.h>
@@ -166,13 +169,31 @@ static char **make_environment(struct words *w, const struct task *task, const c
     return vector;
 }
 
+/* It is opened in the role that `s` has, because an open file carries the rights of its opener. */
+static err_t open_null(const struct spawn *s, handle_t *file_out)
+{
+    handle_t names;
+    err_t err = process_names(s->service, s->deadline, &names);
+    if (err)
+        return err;
+    err = names_open(names, s->deadline, OPEN_READ, 0, "/dev/null", file_out, NULL, NULL);
+    os_handle_close(names);
+    return err;
+}
+
+/* Standard input is /dev/null unless `s` has one. */
 static err_t spawn_in_role(struct spawn *s, const struct task *task, struct spawned *process_out)
 {
+    handle_t null = HANDLE_NONE;
     s->handles[STARTUP_CLUSTER] = task->job->cluster;
     s->handles[STARTUP_EXTRA] = runner.registration;
     err_t err = os_spawn_role(s, !(task->job->spec.classes & CLUSTER_MAY_ADMIN));
+    if (!err && !s->handles[STARTUP_STDIN] && !(err = open_null(s, &null)))
+        os_spawn_fd(s, STDIN_FILENO, null);
     if (!err)
         err = os_spawn(s, process_out);
+    if (null)
+        os_handle_close(null);
     os_handle_close(s->handles[STARTUP_NAMES]);
     os_handle_close(s->service);
     return err;
@@ -198,8 +219,8 @@ static err_t spawn_with_handles(struct spawn *s, const struct task *task, enum p
     err_t err = sink_open(job_server.endpoint, purpose == FOR_TASK ? task->badge + LOG_STDOUT : error_badge, &output);
     if (!err)
         err = sink_open(job_server.endpoint, error_badge, &errors);
-    for (uint32_t fd = 0; fd < 3; fd++)
-        os_spawn_fd(s, fd, fd == STDERR_FILENO ? errors : output);
+    os_spawn_fd(s, STDOUT_FILENO, output);
+    os_spawn_fd(s, STDERR_FILENO, errors);
     if (!err)
         err = spawn_in_role(s, task, process_out);
     os_handle_close(output);
