@@ -46,12 +46,22 @@ void *memmove(void *to, const void *from, size_t bytes)
     return memcpy(to, from, bytes); /* it loads up to 16 bytes before it stores any */
 }
 
+static int compare_words(const uint8_t *x, const uint8_t *y)
+{
+    const uint64_t a = __builtin_bswap64(*(const word *)x), b = __builtin_bswap64(*(const word *)y);
+    return (a > b) - (a < b);
+}
+
 int memcmp(const void *a, const void *b, size_t bytes)
 {
     const uint8_t *x = a, *y = b;
-    for (; bytes >= 8; bytes -= 8, x += 8, y += 8)
-        if (*(const word *)x != *(const word *)y)
-            return __builtin_bswap64(*(const word *)x) < __builtin_bswap64(*(const word *)y) ? -1 : 1;
+    if (bytes >= 8) { /* the last word may overlap the one before it */
+        const uint8_t *x_last = x + bytes - 8, *y_last = y + bytes - 8;
+        for (; x < x_last; x += 8, y += 8)
+            if (*(const word *)x != *(const word *)y)
+                return compare_words(x, y);
+        return compare_words(x_last, y_last);
+    }
     for (size_t i = 0; i < bytes; i++)
         if (x[i] != y[i])
             return x[i] < y[i] ? -1 : 1;
