@@ -35,6 +35,7 @@ static __thread struct {
     long call;
     uint64_t deadline;   /* of the call that was last interrupted */
     uint64_t restart_ip; /* behind that call while it is about to restart, or else 0 */
+    long restart_call;   /* its number; the thread may stop again before it repeats the call */
 } self;
 
 static volatile struct host_control *host(void)
@@ -182,6 +183,7 @@ static void restart_or_fail(const struct linux_action *handler)
         return;
     }
     self.restart_ip = r->rip;
+    self.restart_call = task.call_number;
     call_restart();
 }
 
@@ -318,7 +320,7 @@ long tracee_enter_call(void)
     self.call = (int)r->rax;
     r->rax = (uint64_t)-linux_errno(ENOSYS);
     report_call(PHASE_ENTRY);
-    self.is_restarted = restarts && self.call == task.call_number;
+    self.is_restarted = restarts && self.call == self.restart_call;
     host()->resumed_deadline = self.is_restarted ? self.deadline : 0;
     return self.call;
 }
