@@ -101,3 +101,35 @@ void scenario_crowd_on_slow_network(void)
     world.delay_of = slow_network;
     create_and_append();
 }
+
+static void read_input(struct fs *fs)
+{
+    expect_file(fs, "input", pattern(0, LINE_BYTES));
+    running--;
+}
+
+static uint32_t prepares, missed_by;
+
+static uint64_t lose_accepts(uint32_t from, const struct envelope *e)
+{
+    return e->node == missed_by && (e->header.op == RPC_ACCEPT || e->header.op == RPC_ACCEPT_GROWTH) ? DEADLINE_NEVER
+                                                                                                     : 0;
+}
+
+static uint64_t count_prepares(uint32_t from, const struct envelope *e)
+{
+    prepares += e->header.op == RPC_PREPARE;
+    return 5 * slow_network(from, e);
+}
+
+/* One replica has missed the last write, and answers come too late for a reader to wait for all. */
+void scenario_crowd_of_readers(void)
+{
+    start_crowd(NODES_MAX / 2);
+    missed_by = ring_place(on(1)->ring, ROOT_INODE).replicas[0].node;
+    world.delay_of = lose_accepts;
+    OK(write_file(on(world.count), "input", 0, pattern(0, LINE_BYTES)));
+    world.delay_of = count_prepares;
+    run_on_all(read_input);
+    EXPECT(prepares < world.count);
+}

@@ -120,6 +120,7 @@ static const struct scenario named[] = {{"faults", scenario_faults},
                                         {"full-ring", scenario_full_ring},
                                         {"clients", scenario_clients},
                                         {"thousand-nodes", scenario_thousand_nodes},
+                                        {"crowd-of-readers", scenario_crowd_of_readers},
                                         {"crowd-on-slow-disks", scenario_crowd_on_slow_disks},
                                         {"crowd-on-slow-network", scenario_crowd_on_slow_network}};
 _Static_assert(sizeof directed / sizeof *directed <= DIRECTED_MAX, "the other seeds are for random faults");

@@ -296,5 +296,6 @@ void scenario_relays(void);
 void scenario_full_ring(void);
 void scenario_clients(void);
 void scenario_thousand_nodes(void);
+void scenario_crowd_of_readers(void);
 void scenario_crowd_on_slow_disks(void);
 void scenario_crowd_on_slow_network(void);

@@ -551,8 +551,8 @@ static err_t take_agreed(struct fanout *f, struct value *known, struct value **v
     return E_AGAIN;
 }
 
-/* Asks the nearest quorum, then everybody, and runs Paxos only if no quorum agrees. */
-static err_t finish_read(struct fanout *f, struct value *known, struct value **value)
+/* Asks the nearest quorum, then everybody. E_AGAIN: no quorum agrees. */
+static err_t await_agreement(struct fanout *f, struct value *known, struct value **value)
 {
     while (fanout_wait(f, f->started + HEDGE_DELAY))
         continue;
@@ -561,12 +561,39 @@ static err_t finish_read(struct fanout *f, struct value *known, struct value **v
         return err;
     fanout_send(f, fanout_all(f));
     fanout_wait_quorum(f);
-    uint64_t deadline = host_now() + HEDGE_DELAY;
+    const uint64_t taken = fs_is_crowded(f->fs) ? smaller(host_now() - f->started, RPC_PATIENCE / 2) : 0;
+    const uint64_t deadline = host_now() + larger(HEDGE_DELAY, taken);
     do
         err = take_agreed(f, known, value);
     while (err == E_AGAIN && fanout_wait(f, deadline));
+    return err;
+}
+
+/* All nodes may have met one disagreement, and each that ran Paxos would renew it for the others. So a server draws
+ * lots, with a chance that doubles, and reads again if it loses. E_AGAIN: it is to run Paxos. */
+static err_t await_others_paxos(const struct fanout *first, struct value *known, struct value **value)
+{
+    struct fs *fs = first->fs;
+    err_t err = E_AGAIN;
+    for (uint32_t chance = 1; err == E_AGAIN && host_now() < first->started + PATIENCE / 2; chance *= 2) {
+        struct fanout again;
+        if (host_random() % host_node_count(fs) < chance)
+            break;
+        begin_read(&again, fs, first->header.object, known, RPC_READ);
+        err = await_agreement(&again, known, value);
+        fanout_end(&again);
+    }
+    return err;
+}
+
+/* Runs Paxos only if no quorum agrees. */
+static err_t finish_read(struct fanout *f, struct value *known, struct value **value)
+{
+    err_t err = await_agreement(f, known, value);
     if (err == E_AGAIN && f->header.epoch != f->fs->ring->epoch && fs_is_crowded(f->fs))
         return register_read(f->fs, f->header.object, value); /* all clients may meet the new epoch at once */
+    if (err == E_AGAIN && fs_is_crowded(f->fs))
+        err = await_others_paxos(f, known, value);
     return err == E_AGAIN ? settle(f->fs, f->header.object, f->started, value) : err;
 }
 
