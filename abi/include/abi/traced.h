@@ -80,3 +80,7 @@ enum check_occasion { CHECK_NOW, CHECK_AWAIT_NEWS, CHECK_BEFORE_EXEC, CHECK_AFTE
 
 /* process.collect adds this to the code of a tracing.stop. */
 #define CODE_TRACED 0x20000u
+
+/* With this option, process.collect also gives the usage so far of a process that has stopped or continued. Released
+ * programs would add that to the usage of their ended children. */
+#define WAIT_TELL_RUNNING_USAGE 64u

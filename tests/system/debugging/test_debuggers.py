@@ -68,6 +68,12 @@ def test_strace_follows_threads_and_children(alice):
     assert text.count("+++ exited with 0 +++") == text.count(" attached") + 1 >= 4
 
 
+def test_strace_counts_the_time_of_calls(alice):
+    text = said(alice, f"{IN_IMAGE} strace -c dd if=/dev/zero of=/dev/null bs=64k count=200")
+    seconds = {name: float(time) for time, name in re.findall(r"^ *[\d.]+ +([\d.]+) .* (\w+)$", text, re.M)}
+    assert seconds["total"] > seconds["read"] > seconds["close"] > 0
+
+
 def test_the_owner_attaches_to_a_job_on_another_node(cluster, alice, tmp_path):
     ok(alice(f"run --job --name busy --require node!=1 --mem 256M --image debug {PROGRAM} busy"))
     cluster.wait_until(lambda: ok(alice("job logs busy")), "the job to begin", HANG_S)

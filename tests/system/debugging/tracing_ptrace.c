@@ -7,6 +7,7 @@
 #include <sched.h>
 #include <stddef.h>
 #include <sys/epoll.h>
+#include <sys/resource.h>
 #include <sys/syscall.h>
 #include <sys/user.h>
 #include <time.h>
@@ -521,6 +522,35 @@ static void threads_that_end(void)
     }
 }
 
+static long microseconds(struct timeval time)
+{
+    return time.tv_sec * 1000000 + time.tv_usec;
+}
+
+static void work_and_stop(void)
+{
+    struct rusage own;
+    do
+        CHECK(getrusage(RUSAGE_SELF, &own) == 0);
+    while (microseconds(own.ru_stime) < 20000);
+    kill(getpid(), SIGSTOP);
+}
+
+/* `strace -c` takes its times from these reports. They do not count as those of ended children. */
+static void usage_at_stops(void)
+{
+    struct rusage before, after, traced, stopped;
+    int status;
+    CHECK(getrusage(RUSAGE_CHILDREN, &before) == 0);
+    const pid_t tracee = start_traced(work_and_stop, 0), child = start(NULL, work_and_stop);
+    DO(CONT, tracee, 0, 0);
+    CHECK(wait4(tracee, &status, 0, &traced) == tracee && WIFSTOPPED(status));
+    CHECK(wait4(child, &status, WUNTRACED, &stopped) == child && WIFSTOPPED(status));
+    CHECK(microseconds(traced.ru_stime) >= 20000 && microseconds(stopped.ru_stime) >= 20000 && traced.ru_maxrss > 0);
+    CHECK(getrusage(RUSAGE_CHILDREN, &after) == 0 && microseconds(after.ru_stime) == microseconds(before.ru_stime));
+    CHECK(kill(tracee, SIGKILL) == 0 && kill(child, SIGKILL) == 0);
+}
+
 const struct test ptrace_tests[] = {{"errors", errors},
                                     {"breakpoint_and_steps", breakpoint_and_steps},
                                     {"calls", calls},
@@ -535,4 +565,5 @@ const struct test ptrace_tests[] = {{"errors", errors},
                                     {"death_of_the_tracer", death_of_the_tracer},
                                     {"tracer_that_shares_memory", tracer_that_shares_memory},
                                     {"threads_that_end", threads_that_end},
+                                    {"usage_at_stops", usage_at_stops},
                                     {0}};

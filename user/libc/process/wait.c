@@ -1,5 +1,6 @@
 /* Waiting for children. The process server keeps the family relations. */
 #include <abi/core.h>
+#include <abi/traced.h>
 #include <fcntl.h>
 #include <idl/process.h>
 #include <shoal/runtime.h>
@@ -67,17 +68,18 @@ static void add_usage(const struct ended_usage *child)
 /* If the server restarts meanwhile, its successor is asked. */
 static int wait_for(pid_t which, int options, struct change *out)
 {
+    const uint32_t asked = (uint32_t)options | WAIT_TELL_DUMPED | WAIT_TELL_RUNNING_USAGE;
     err_t err;
     handle_t server;
     do {
         server = libc_process_server();
         blocking_begin();
-        err = process_collect(server, DEADLINE_NEVER, which, (uint32_t)options | WAIT_TELL_DUMPED, &out->pid,
-                              &out->cause, &out->code, &out->usage, sizeof out->usage, NULL);
+        err = process_collect(server, DEADLINE_NEVER, which, asked, &out->pid, &out->cause, &out->code, &out->usage,
+                              sizeof out->usage, NULL);
     } while (blocking_end(err) || (err == E_GONE && libc_process_server() != server));
     if (!err && out->pid)
         trust_end_all();
-    if (!err && !(options & WNOWAIT))
+    if (!err && !(options & WNOWAIT) && out->cause != CHANGE_STOPPED && out->cause != CHANGE_CONTINUED)
         add_usage(&out->usage);
     return libc_result(err == E_GONE ? E_NO_CHILD : err);
 }

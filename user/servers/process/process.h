@@ -275,7 +275,8 @@ void activity_sample(void); /* at the start, and at each BIT_SAMPLE */
 
 /* tracees.c */
 /* A stop or an end for process.collect. E_AGAIN: a tracee that is meant has none yet. E_NO_CHILD: none is meant. */
-err_t tracees_collect(const struct child *tracer, const struct process_wait_in *in, struct process_wait_out *out);
+err_t tracees_collect(const struct child *tracer, const struct process_wait_in *in, struct process_wait_out *out,
+                      const struct child **process_out); /* NULL if the thread has ended */
 /* It has stopped or continued. True: its parent learns that as its tracer. */
 bool tracees_stop_changed(const struct child *c);
 void tracees_continued(const struct child *c); /* SIGCONT cancels a tracer's SIGSTOP too */

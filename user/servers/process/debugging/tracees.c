@@ -169,7 +169,8 @@ static bool is_meant(const struct tracee *t, int64_t which)
     return which == -1 || (t->process ? t->process->group : t->group) == (which ? -which : t->tracer->group);
 }
 
-err_t tracees_collect(const struct child *tracer, const struct process_wait_in *in, struct process_wait_out *out)
+err_t tracees_collect(const struct child *tracer, const struct process_wait_in *in, struct process_wait_out *out,
+                      const struct child **process_out)
 {
     struct tracee *found = NULL;
     err_t err = E_NO_CHILD;
@@ -185,6 +186,7 @@ err_t tracees_collect(const struct child *tracer, const struct process_wait_in *
     if (!found)
         return err;
     *out = (struct process_wait_out){.pid = found->id, .cause = found->cause, .code = found->code};
+    *process_out = found->process;
     found->is_unreported = in->options & WAIT_KEEP;
     if (found->state == TRACEE_ENDED && !found->is_unreported)
         forget(found);

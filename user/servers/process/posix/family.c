@@ -2,6 +2,8 @@
 #include "process.h"
 
 #include <abi/core.h>
+#include <abi/traced.h>
+#include <base/compare.h>
 #include <os/syscall.h>
 
 static bool is_process(handle_t handle, struct handle_info *info)
@@ -147,10 +149,26 @@ static void mark_reported(struct child *c, struct child *parent)
     child_forget_if_unwanted(c);
 }
 
+/* As on Linux, it includes the children that the process has waited for. `strace -c` reads it at every stop. */
+static struct ended_usage usage_to_report(const struct child *c, uint32_t options)
+{
+    struct process_usage own = {0};
+    if (c->state == CHILD_ENDED)
+        return child_usage(c);
+    if (!(options & WAIT_TELL_RUNNING_USAGE))
+        return (struct ended_usage){0};
+    (void)os_control(c->process, OP_PROCESS_USAGE, (uint64_t)&own, true, 0, 0);
+    return (struct ended_usage){c->cpu_ns + own.cpu_ns, c->host_ns + own.host_ns, c->faults + own.faults,
+                                larger(c->peak_bytes, own.peak_bytes)};
+}
+
 static err_t collect(struct child *parent, const struct process_wait_in *in, struct process_wait_out *out,
                      struct ended_usage *usage_out)
 {
-    err_t err = tracees_collect(parent, in, out);
+    const struct child *traced = NULL;
+    err_t err = tracees_collect(parent, in, out, &traced);
+    if (traced)
+        *usage_out = usage_to_report(traced, in->options);
     if (!err)
         return E_OK;
     for_each_child(c)
@@ -163,7 +181,7 @@ static err_t collect(struct child *parent, const struct process_wait_in *in, str
         *out = change_of(c);
         if (c->dumped && c->state == CHILD_ENDED && (in->options & WAIT_TELL_DUMPED))
             out->code |= CODE_DUMPED;
-        *usage_out = c->state == CHILD_ENDED ? child_usage(c) : (struct ended_usage){0};
+        *usage_out = usage_to_report(c, in->options);
         if (!(in->options & WAIT_KEEP))
             mark_reported(c, parent);
         return E_OK;
