@@ -108,6 +108,17 @@ op stacks 90 "Start STACK_PROGRAM (abi/sampling.h) for this node's tasks of a jo
   out handle report
   fail E_NOT_FOUND, E_NO_RIGHT, E_FULL, E_NO_MEMORY
 
+op profile 91 "As `stacks`, but the program samples for `ms`, up to `rate` times a second. `counts_idle`: also threads that wait"
+  in  u64 job
+  in  bool shows_all
+  in  bool counts_idle
+  in  u32 ms
+  in  u32 rate
+  in  handle authority
+  out handle control
+  out handle report
+  fail E_NOT_FOUND, E_NO_RIGHT, E_FULL, E_NO_MEMORY, E_INVALID
+
 op balance_among 100 "As `balance`, for a struct node_set of abi/node_set.h"
   in  bytes nodes[128]
   out u32 node

@@ -67,3 +67,14 @@ def test_a_hang(cluster, alice):
     node, pid = found["node"], found["pid"]
     afar = f"on {3 - int(node)} on {node} "  # the debugger is started from another node, wherever the rank runs
     assert rest and all(shows(alice, command.replace("on 2 ", afar).replace(SHOWN_PID, pid), shown) for command, shown in rest)
+
+
+def test_profiling(cluster, alice, tmp_path):
+    section = SECTIONS["Profiling"]
+    (tmp_path / "slow.c").write_text(re.search(r"^```c\n(.*?)^```", section, re.M | re.S)[1])
+    subprocess.run(re.search(r"`(gcc .*?)`", section)[1].split(), cwd=tmp_path, check=True)
+    ok(alice.copy(tmp_path / "slow", "slow"))
+    submit, profile, *rest = STEP.findall(section)
+    assert shows(alice, *submit)
+    cluster.wait_until(lambda: shows(alice, *profile), "the ranks to compute", HANG_S, 1)
+    assert rest and all(shows(alice, *step) for step in rest)

@@ -1,4 +1,4 @@
-"""`job stack` shows an account where the ranks of its jobs stand."""
+"""`job stack` and `job profile` show an account where the ranks of its jobs stand."""
 import json
 import re
 import shlex
@@ -112,6 +112,35 @@ def test_a_polling_rank_has_a_whole_stack_wherever_it_is_paused(shell, alice, pr
         assert stacks and all(stack[-3:] == ["poll_peer", "solve", "main"] for stack in stacks), stacks
 
 
+def profile_of(person, job, flags=""):
+    """The share of each function in the profile's time, with the functions that it calls."""
+    report = json.loads(ok(person(f"job profile --json --time 2s {flags} {job}")))
+    print(report)
+    return {row["function"]: row["total_us"] / report["total_us"] for row in report["functions"]}
+
+
+@pytest.mark.parametrize("program", ["sdk", "dynamic"])
+def test_a_profile_has_the_running_threads_or_all(shell, alice, program):
+    job = start(shell, alice, f"./{program}", 3)
+    assert shell.until(lambda: profile_of(alice, job), "a sample") == {"compute": 1, "solve": 1, "main": 1}
+    shares = profile_of(alice, job, "--idle")
+    assert shares["answer"] == pytest.approx(0.5, abs=0.01) and shares["await_peer"] > 0 and shares["compute"] > 0
+    assert re.search(rf"^{program};main;solve;compute [1-9]\d*$", ok(alice(f"job profile --folded --idle --time 1s {job}")), re.M)
+    assert_runs(shell, job, 3)
+
+
+def test_a_profile_of_a_stopped_job_is_empty_and_ends_with_the_job(shell, alice):
+    job = start(shell, alice, "./static polls")
+    shell(f"job signal {job} STOP")
+    shell.until(lambda: b"no thread was running" in alice(f"job profile --time 1s {job}").stderr, "the job has stopped")
+    shell(f"job signal {job} CONT")
+    node = shell.running(job, 1)[0]
+    stop = f"until on {node} ps | grep -qw stack; do sleep 0.2; done; job stop {job}"
+    assert "samples" in ok(alice(f"({stop}) >/dev/null & job profile --json --time 1h {job}; wait"))
+    for flags in "--time 2h", "--time 0", "--rate 0", "--json --folded":
+        assert alice(f"job profile {flags} {job}").returncode == 2
+
+
 def test_a_hundred_deep_stacks_are_whole(shell, alice):
     job = start(shell, alice, "./static crowd")
     crowd = [group for group in groups_of(alice, job) if "join_crowd" in functions(group)]
@@ -171,7 +200,8 @@ def test_a_pause_ends_without_its_reader(shell, alice):
 def test_only_the_owner_and_an_admin_may_read(shell, alice, programs, program, tmp_path):
     job = start(shell, alice, f"./{program}")
     bob = visitor(shell, tmp_path, f"bob-{program}")
-    for refused in (bob(f"job stack {job}"), alice(f"allow status read jobs -- job stack {job}")):
+    for refused in (bob(f"job stack {job}"), bob(f"job profile {job}"), alice(f"allow status read jobs -- job stack {job}"),
+                    alice(f"allow status read jobs -- job profile {job}")):
         assert refused.returncode == 1 and not refused.stdout and b"only its owner or an admin" in refused.stderr
     thread = shell.json(f"job stack {job}")["groups"][0]["threads"][0]
     ok(bob.copy(programs / "abandon", "abandon"))
@@ -187,8 +217,9 @@ def test_only_an_admin_reads_a_job_of_the_shared_user_role(shell, alice, tmp_pat
 
 
 def test_what_cannot_be_read_is_named(shell, alice):
-    secret = alice(f"job stack {start(shell, alice, './static secret')}")
-    assert secret.returncode == 1 and re.search(rb"node \d: task 0, static, pid \d+: not permitted", secret.stderr)
+    job = start(shell, alice, "./static secret")
+    for secret in alice(f"job stack {job}"), alice(f"job profile --idle --time 1s {job}"):
+        assert secret.returncode == 1 and len(re.findall(rb"node \d: task 0, static, pid \d+: not permitted", secret.stderr)) == 1
     job = start(shell, alice, "sh -c 'cp dynamic rebuilt; exec ./rebuilt'")
     rebuilt = alice(f"rm rebuilt; cp static rebuilt; job stack {job}")
     assert rebuilt.returncode == 1 and b"rebuilt: the file has changed" in rebuilt.stderr and b"nanosleep" in rebuilt.stdout

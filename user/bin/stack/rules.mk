@@ -1,4 +1,4 @@
-# The part of `job stack` that runs on each of the job's nodes.
+# The part of `job stack` and `job profile` that runs on each of the job's nodes.
 ELFUTILS := $(ARCHIVES)/elfutils
 $(eval $(call THIRD_PARTY_ARCHIVES,elfutils,user/ports/elfutils/archive.sh,elfutils libiberty zlib,,libdw.a))
 PROGRAM_PATH_stack := lib/stack

@@ -30,6 +30,7 @@
 struct sample sample;
 
 static struct copied_thread *unwound;
+static uint64_t paused_at;
 
 /* The page outside its copy that the unwinding of one thread has last read. */
 static struct {
@@ -103,21 +104,32 @@ static err_t copy_thread(const struct captured_thread *from, size_t index, uint3
     return E_OK;
 }
 
+/* The pause parks a running thread, and leaves a waiting one in its call. */
+static bool was_running(const struct captured_thread *t)
+{
+    return t->position == THREAD_IS_PARKED || t->position == THREAD_IS_BUSY;
+}
+
 /* E_AGAIN: the Linux runtime is still loading the program. */
-static err_t copy_threads(void)
+static err_t copy_threads(bool counts_idle)
 {
     struct captured_thread *threads;
-    size_t count;
+    size_t count, seen = 0;
     uint64_t magic;
     sample.is_linux = peek(PROCESS_PARTS_VA, &magic, sizeof magic) && magic == PROCESS_PARTS_MAGIC;
     err_t err = threads_read(sample.is_linux, &threads, &count);
     sample.is_linux |= count && threads->registers.rip >= RUNTIME_START && threads->registers.rip < RUNTIME_END;
-    for (size_t i = 0; i < count && !err; i++)
-        if (thread_is_programs(&threads[i], sample.is_linux))
+    for (size_t i = 0; i < count && !err; i++) {
+        if (!thread_is_programs(&threads[i], sample.is_linux))
+            continue;
+        if (counts_idle || was_running(&threads[i]))
             err = copy_thread(&threads[i], i, thread_id(threads, i, sample.process.pid),
                               MIN(STACK_BYTES, ALL_STACKS_BYTES / count));
+        if (!seen++ && sample.thread_count)
+            sample.threads->is_main = true;
+    }
     free(threads);
-    if (err || sample.thread_count)
+    if (err || seen)
         return err;
     return count ? E_AGAIN : E_NOT_FOUND;
 }
@@ -165,6 +177,7 @@ static err_t pause_process(handle_t *root_out)
     err_t err;
     while ((err = sampling_pause(server(), DEADLINE_NEVER, sample.process.pid, root_out)) == E_AGAIN)
         usleep(TURN_POLL_US); /* another `job stack` is reading it */
+    paused_at = os_deadline_ms(0);
     return err;
 }
 
@@ -172,6 +185,7 @@ static err_t pause_process(handle_t *root_out)
 static err_t resume_process(err_t of_work)
 {
     const err_t err = sampling_resume(server(), DEADLINE_NEVER, sample.process.pid);
+    sample.paused_ns += os_deadline_ms(0) - paused_at;
     return of_work ? of_work : err;
 }
 
@@ -240,7 +254,7 @@ static err_t read_large_stacks(void)
     return E_OK;
 }
 
-err_t sample_take(void)
+err_t sample_take(bool counts_idle)
 {
     static struct address_space space = {.hidden_start = RUNTIME_START,
                                          .hidden_end = RUNTIME_END,
@@ -251,7 +265,7 @@ err_t sample_take(void)
     err_t err = pause_process(&root);
     if (err)
         return err;
-    if (!(err = copy_strings()) && !(err = copy_threads()))
+    if (!(err = copy_strings()) && !(err = copy_threads(counts_idle)))
         objects_list(&space);
     err = resume_process(err);
     shoal_root_join(root);

@@ -21,6 +21,7 @@ struct copied_thread {
     uint32_t id;
     uint64_t start, bytes; /* of the copy of its stack */
     uint8_t *stack;
+    bool is_main;
     size_t index;      /* among the threads of the process, at the first pause */
     bool exceeds_copy; /* its frames reach beyond that copy, or the copy is not from one pause */
     struct stack_frame *frames;
@@ -37,13 +38,15 @@ extern struct sample {
     struct variables variables;
     struct copied_thread *threads;
     size_t thread_count;
+    uint64_t paused_ns;
 } sample;
 
 /* main.c: adds an error about the process to the report. */
 void complain(const char *format, ...) __attribute__((format(printf, 1, 2)));
 
-/* sample.c. The first pauses the process, fills in `sample` with the frames, and enters the process's image. */
-err_t sample_take(void);
+/* sample.c. The first pauses the process, fills in `sample` with the frames, and enters the process's image.
+ * Without `counts_idle`, it leaves out the threads that wait. */
+err_t sample_take(bool counts_idle);
 void sample_free(void);
 
 /* objects.c. The list is valid until the next one. */

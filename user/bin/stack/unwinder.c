@@ -12,6 +12,8 @@
 
 #define THREAD_ID 1 /* libdwfl sees one thread at a time */
 
+#define SESSIONS_MAX 4u
+
 /* Machine code. */
 #define PUSH_RBP "\x55"
 #define SET_RBP  "\x48\x89\xe5"
@@ -232,11 +234,32 @@ static void begin(void)
         errx(1, "%s", dwfl_errmsg(-1));
 }
 
-void unwinder_enter(const struct address_space *entered)
+/* A session closes the files that its next process lacks. A profile returns to a few programs many times, so each of
+ * them keeps its own. */
+static void choose_session(uint64_t program)
 {
+    static struct {
+        uint64_t program;
+        Dwfl *session;
+    } recent[SESSIONS_MAX];
+    static size_t next;
+    for (size_t i = 0; i < SESSIONS_MAX; i++) {
+        session = recent[i].session;
+        if (session && recent[i].program == program)
+            return;
+    }
+    session = recent[next].session;
     if (!session)
         begin();
+    recent[next].program = program;
+    recent[next].session = session;
+    next = (next + 1) % SESSIONS_MAX;
+}
+
+void unwinder_enter(const struct address_space *entered)
+{
     space = entered;
+    choose_session(space->object_count ? space->objects->identity : 0);
     dwfl_report_begin(session);
     for (size_t i = 0; i < space->object_count; i++) {
         const struct object *o = &space->objects[i];

@@ -24,7 +24,7 @@ struct address_space {
     bool (*read_code)(uint64_t address, void *to, uint64_t bytes);
 };
 
-/* The space must stay valid until the next call. Objects that the previous one had too are not opened again. */
+/* The space must stay valid until the next call. Objects of a recent one are not opened again. */
 void unwinder_enter(const struct address_space *space);
 /* Returns the number of frames, whose strings stay valid. The last frame of a deeper stack is called "...". */
 size_t unwind(const struct thread_registers *registers, struct stack_frame frames[FRAMES_MAX]);

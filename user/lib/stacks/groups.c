@@ -1,42 +1,10 @@
 /* Groups the threads of all nodes' reports, and prints the groups. A report may contain anything, because its writer
  * has read a user's files. */
+#include "groups.h"
+
 #include <base/assert.h>
-#include <cli/json.h>
 #include <ctype.h>
-#include <err.h>
 #include <search.h>
-#include <stacks/report.h>
-#include <stdlib.h>
-
-enum { SCOPE, PROGRAM, KIND, HEAD_FIELDS };
-enum { FUNCTION, SOURCE, LINE, OBJECT, ADDRESS, FRAME_FIELDS };
-
-struct member {
-    uint32_t node;
-    struct stack_place place;
-};
-
-struct stack_group {
-    char *key;     /* the line from SCOPE on */
-    char **fields; /* of the key */
-    struct member *members;
-    size_t field_count, count;
-};
-
-static void *checked(void *block)
-{
-    if (!block)
-        errx(1, "out of memory");
-    return block;
-}
-
-/* The capacity is the next power of two. */
-#define APPEND(array, count, element)                                                                                  \
-    do {                                                                                                               \
-        if (!((count) & ((count)-1)))                                                                                  \
-            (array) = checked(reallocarray(array, (count) ? 2 * (count) : 1, sizeof(__typeof__(*(array)))));           \
-        (array)[(count)++] = (element);                                                                                \
-    } while (0)
 
 /* ---- reading ---- */
 
@@ -60,22 +28,39 @@ static struct stack_group *group_of(struct stack_groups *all, char *key)
     return g;
 }
 
-static bool add_thread(struct stack_groups *all, uint32_t node, char *rest)
+/* Reads the numbers with which a line begins, and returns the group of the rest. NULL: the line is damaged. */
+static struct stack_group *group_after(struct stack_groups *all, char *rest, uint64_t *numbers_out, size_t count)
 {
-    struct member m = {.node = node};
-    uint32_t *const numbers[] = {&m.place.task, &m.place.pid, &m.place.thread, &m.place.rank};
     size_t fields = 1;
-    for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++) {
-        *numbers[i] = (uint32_t)strtoul(rest, &rest, 10);
+    for (size_t i = 0; i < count; i++) {
+        numbers_out[i] = strtoull(rest, &rest, 10);
         if (*rest++ != '\t')
-            return false;
+            return NULL;
     }
     for (const char *at = rest; *at; at++)
         fields += *at == '\t';
-    if (fields % FRAME_FIELDS != HEAD_FIELDS)
+    return fields % FRAME_FIELDS == HEAD_FIELDS ? group_of(all, rest) : NULL;
+}
+
+static bool add_thread(struct stack_groups *all, uint32_t node, char *rest)
+{
+    uint64_t n[4];
+    struct stack_group *g = group_after(all, rest, n, sizeof n / sizeof *n);
+    if (!g)
         return false;
-    struct stack_group *g = group_of(all, rest);
+    const struct member m = {node, {(uint32_t)n[0], (uint32_t)n[1], (uint32_t)n[2], (uint32_t)n[3]}};
     APPEND(g->members, g->count, m);
+    return true;
+}
+
+static bool add_samples(struct stack_groups *all, char *rest)
+{
+    uint64_t n[2];
+    struct stack_group *g = group_after(all, rest, n, sizeof n / sizeof *n);
+    if (!g)
+        return false;
+    g->samples += n[0];
+    g->us += n[1];
     return true;
 }
 
@@ -96,6 +81,8 @@ static bool add_line(struct stack_groups *all, uint32_t node, char *line, size_t
     const char *kind = strsep(&line, "\t");
     if (line && strcmp(kind, "error") == 0)
         stack_groups_add_error(all, node, line);
+    if (all->is_profile)
+        return strcmp(kind, "samples") != 0 || (line && add_samples(all, line));
     return strcmp(kind, "thread") != 0 || (line && add_thread(all, node, line));
 }
 
@@ -112,11 +99,6 @@ void stack_groups_read(struct stack_groups *all, uint32_t node, FILE *report)
 }
 
 /* ---- order ---- */
-
-static int compare(uint64_t a, uint64_t b)
-{
-    return (a > b) - (a < b);
-}
 
 static int by_node(const void *a, const void *b)
 {
@@ -223,11 +205,6 @@ void stack_groups_print(struct stack_groups *all, FILE *to)
     }
 }
 
-static void json_field(struct json *j, const char *key, const char *field)
-{
-    json_string(j, key, *field ? field : NULL);
-}
-
 static void json_frame(struct json *j, char *const *f)
 {
     json_object(j, NULL);
@@ -269,6 +246,18 @@ static void json_group(struct json *j, struct stack_group *g)
     json_end(j);
 }
 
+void stack_groups_json_errors(const struct stack_groups *all, struct json *j)
+{
+    json_array(j, "errors");
+    for (size_t i = 0; i < all->error_count; i++) {
+        json_object(j, NULL);
+        json_uint(j, "node", all->errors[i].node);
+        json_string(j, "error", all->errors[i].text);
+        json_end(j);
+    }
+    json_end(j);
+}
+
 void stack_groups_print_json(struct stack_groups *all, uint64_t job, FILE *to)
 {
     struct json j = {.out = to};
@@ -279,13 +268,6 @@ void stack_groups_print_json(struct stack_groups *all, uint64_t job, FILE *to)
     for (size_t i = 0; i < all->count; i++)
         json_group(&j, all->groups[i]);
     json_end(&j);
-    json_array(&j, "errors");
-    for (size_t i = 0; i < all->error_count; i++) {
-        json_object(&j, NULL);
-        json_uint(&j, "node", all->errors[i].node);
-        json_string(&j, "error", all->errors[i].text);
-        json_end(&j);
-    }
-    json_end(&j);
+    stack_groups_json_errors(all, &j);
     json_end(&j);
 }

@@ -1,6 +1,8 @@
 /* Writes a node's report, and so decides which stacks count as equal. */
 #include <ctype.h>
+#include <search.h>
 #include <stacks/report.h>
+#include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 
@@ -69,4 +71,69 @@ void stack_write_error(FILE *to, const char *text)
     fputs("error", to);
     write_field(to, text);
     fputc('\n', to);
+}
+
+/* ---- profiles ---- */
+
+struct tallied_stack {
+    struct tallied_stack *next;
+    char *key; /* the line from the tab before SCOPE on */
+    uint64_t count;
+};
+
+static int by_key(const void *a, const void *b)
+{
+    return strcmp(((const struct tallied_stack *)a)->key, ((const struct tallied_stack *)b)->key);
+}
+
+/* Neighbouring frames without a name in one object count as one. Returns NULL if memory runs out. */
+static char *key_of(const struct stack *s)
+{
+    char *key = NULL;
+    size_t bytes;
+    FILE *to = open_memstream(&key, &bytes);
+    if (!to)
+        return NULL;
+    write_field(to, NULL);
+    write_field(to, s->program);
+    write_field(to, NULL);
+    for (const struct stack_frame *f = s->frames; f < s->frames + s->count; f++) {
+        const char *const fields[] = {f->function, NULL, NULL, f->object, NULL};
+        if (f > s->frames && !f->function && !f[-1].function &&
+            strcmp(f->object ? f->object : "", f[-1].object ? f[-1].object : "") == 0)
+            continue;
+        for (size_t i = 0; i < sizeof fields / sizeof *fields; i++)
+            write_field(to, fields[i]);
+    }
+    const bool has_failed = ferror(to);
+    if (fclose(to) == 0 && !has_failed)
+        return key;
+    free(key);
+    return NULL;
+}
+
+bool stack_tally_add(struct stack_tally *tally, const struct stack *s)
+{
+    struct tallied_stack *fresh = malloc(sizeof *fresh), **found = NULL;
+    char *key = key_of(s);
+    if (fresh && key) {
+        *fresh = (struct tallied_stack){.next = tally->first, .key = key};
+        found = tsearch(fresh, &tally->index, by_key);
+    }
+    if (found)
+        (*found)->count++;
+    if (found && *found == fresh) {
+        tally->first = fresh;
+    } else {
+        free(fresh);
+        free(key);
+    }
+    return found != NULL;
+}
+
+void stack_tally_write(FILE *to, const struct stack_tally *tally, uint64_t us_per_sample)
+{
+    for (const struct tallied_stack *t = tally->first; t; t = t->next)
+        fprintf(to, "samples\t%llu\t%llu%s\n", (unsigned long long)t->count,
+                (unsigned long long)(t->count * us_per_sample), t->key);
 }

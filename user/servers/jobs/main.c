@@ -1,4 +1,5 @@
 /* The job server's first thread: it serves abi/idl/jobs.msg and the output streams of this node's tasks. */
+#include <abi/sampling.h>
 #include <jobs/sink.h>
 #include <os/capture.h>
 #include <shoal/net_mounts.h>
@@ -129,6 +130,19 @@ static err_t handle_exec(struct request *r, const struct jobs_exec_in *in, struc
 
 static err_t handle_stacks(struct request *r, const struct jobs_stacks_in *in, struct jobs_stacks_out *out)
 {
+    const struct jobs_profile_in once = {
+        .job = in->job, .shows_all = in->shows_all, .counts_idle = true, .authority = in->authority};
+    struct jobs_profile_out reader = {0};
+    const err_t err = runner_stacks(classes_of(in->authority), &once, &reader);
+    *out = (struct jobs_stacks_out){
+        .control = reader.control, .control_give = !err, .report = reader.report, .report_give = !err};
+    return err;
+}
+
+static err_t handle_profile(struct request *r, const struct jobs_profile_in *in, struct jobs_profile_out *out)
+{
+    if (!in->ms || in->ms > PROFILE_MS_MAX || !in->rate || in->rate > PROFILE_RATE_MAX)
+        return E_INVALID;
     return runner_stacks(classes_of(in->authority), in, out);
 }
 
@@ -173,6 +187,7 @@ int main(void)
                                                 .layer = handle_layer,
                                                 .exec = handle_exec,
                                                 .stacks = handle_stacks,
+                                                .profile = handle_profile,
                                                 .receive = handle_receive};
     static const struct capture_server capture_handlers = {.save = output_save};
     static const struct service services[] = {JOBS_SERVED_BY(&handlers), FILE_SERVED_BY(&sink_handlers),

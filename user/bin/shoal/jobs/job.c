@@ -1,4 +1,5 @@
 /* The `job` command: its subcommands and their flags. */
+#include <abi/sampling.h>
 #include <unistd.h>
 
 #include "settings.h"
@@ -15,6 +16,7 @@ static const struct subcommand {
      "[-f|--follow] [--label] [--all] [--stdout|--stderr] [--tail-bytes COUNT] [--rank RANK] JOB"},
     {"attempts", job_attempts, 1, 1, "[--rank RANK] JOB"},
     {"stack", job_stack, 1, 1, "[--all] JOB"},
+    {"profile", job_profile, 1, 1, "[--time TIME] [--rate COUNT] [--idle] [--all] [--folded] JOB"},
     {"wait", job_wait, 1, CLI_ANY, "JOB... | --node NODE"},
     {"stop", job_stop, 1, CLI_ANY, "[--no-wait] [--rank RANK] JOB..."},
     {"retry", job_retry, 1, 1, "JOB"},
@@ -65,6 +67,16 @@ static bool read_since(struct cli_parser *p, const struct cli_option *option, co
     return true;
 }
 
+static bool read_duration(struct cli_parser *p, const struct cli_option *option, const char *value)
+{
+    uint32_t *ms_out = option->context;
+    uint64_t ms;
+    if (!sched_read_time(value, &ms) || !ms || ms > PROFILE_MS_MAX)
+        return cli_fail(p, "%s: '%.40s' is not a time such as 30s or 5m, of at most 1h", p->option, value);
+    *ms_out = (uint32_t)ms;
+    return true;
+}
+
 static bool takes(const struct subcommand *sub, const char *name)
 {
     char flag[32];
@@ -77,7 +89,7 @@ static bool takes(const struct subcommand *sub, const char *name)
 
 static bool read_flags(const struct subcommand *sub, char **words, struct job_flags *flags)
 {
-    uint64_t rank = CONTROL_ALL_RANKS, last = 0;
+    uint64_t rank = CONTROL_ALL_RANKS, last = 0, rate = 0;
     const struct cli_option job_rank_options[] = {CLI_NUMBER("rank", 0, &rank, 0, JOB_TASKS_MAX - 1),
                                                   CLI_TEXT("rank", 0, &flags->ranks)};
     const struct cli_option job_options[] = {
@@ -91,6 +103,10 @@ static bool read_flags(const struct subcommand *sub, char **words, struct job_fl
         CLI_FLAG("no-wait", 0, &flags->no_wait),
         CLI_FLAG("force", 0, &flags->force),
         CLI_FLAG("remove", 0, &flags->removes),
+        CLI_FLAG("idle", 0, &flags->profile.counts_idle),
+        CLI_FLAG("folded", 0, &flags->is_folded),
+        CLI_CALL("time", 0, CLI_VALUE, read_duration, &flags->profile.ms),
+        CLI_NUMBER("rate", 0, &rate, 1, PROFILE_RATE_MAX),
         CLI_TEXT("node", 0, &flags->node),
         CLI_TEXT("to", 0, &flags->target),
         CLI_TEXT("state", 0, &flags->filter.state),
@@ -109,6 +125,7 @@ static bool read_flags(const struct subcommand *sub, char **words, struct job_fl
     if (!parse_words(words, taken, 0, 0, sub->max_words))
         return false;
     flags->logs.rank = (uint32_t)rank;
+    flags->profile.rate = (uint32_t)rate;
     flags->filter.last = (uint32_t)last;
     return parsed.count + (flags->node != NULL) >= sub->min_words;
 }

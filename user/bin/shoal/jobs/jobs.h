@@ -2,6 +2,7 @@
 #pragma once
 
 #include <control/allocation.h>
+#include <control/stacks.h>
 #include <control/submit.h>
 #include <idl/cluster.h>
 #include <os/service.h>
@@ -46,9 +47,10 @@ int read_job_file(struct sched_draft *draft, const char *path);
 /* ---- the subcommands of `job` ---- */
 
 struct job_flags {
-    bool json, no_wait, is_long, force, removes;
+    bool json, no_wait, is_long, force, removes, is_folded;
     struct control_job_filter filter;
     struct control_log_query logs;
+    struct control_stack_query profile;
     const char *node, *target;
     const char *ranks; /* of --rank LIST; NULL: the whole job */
 };
@@ -62,6 +64,7 @@ int job_exec(char **words);
 
 /* stack.c */
 int job_stack(const struct job_flags *flags, char **words);
+int job_profile(const struct job_flags *flags, char **words);
 
 /* show.c */
 int job_attempts(const struct job_flags *flags, char **words);

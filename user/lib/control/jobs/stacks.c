@@ -11,13 +11,18 @@ static void add_node(const struct task_row *task, void *nodes)
         node_set_add(nodes, task->node);
 }
 
-static err_t start(struct control *c, uint64_t job, bool shows_all, struct control_stack_reader *r)
+static err_t start(struct control *c, uint64_t job, const struct control_stack_query *q, struct control_stack_reader *r)
 {
     handle_t server;
     err_t err = cluster_jobs_server(c->cluster, deadline_in(c, CALL_MS), r->node, &server);
     if (err)
         return err;
-    err = jobs_stacks(server, deadline_in(c, PATIENCE_MS), job, shows_all, c->cluster, &r->control, &r->report);
+    const uint64_t deadline = deadline_in(c, PATIENCE_MS);
+    if (q->ms)
+        err = jobs_profile(server, deadline, job, q->shows_all, q->counts_idle, q->ms, q->rate, c->cluster, &r->control,
+                           &r->report);
+    else
+        err = jobs_stacks(server, deadline, job, q->shows_all, c->cluster, &r->control, &r->report);
     os_handle_close(server);
     return err;
 }
@@ -33,7 +38,7 @@ static const char *refusal_text(struct control *c, uint32_t node, err_t err, cha
     return control_node_error_text(c, node, err, text);
 }
 
-err_t control_stack_readers_start(struct control *c, const struct job_row *job, bool shows_all,
+err_t control_stack_readers_start(struct control *c, const struct job_row *job, const struct control_stack_query *query,
                                   struct control_stack_reader **readers_out, uint32_t *count_out)
 {
     char text[CONTROL_TEXT_BYTES];
@@ -50,7 +55,7 @@ err_t control_stack_readers_start(struct control *c, const struct job_row *job, 
     EACH_NODE_OF (node, &nodes) {
         struct control_stack_reader *r = *readers_out + (*count_out)++;
         *r = (struct control_stack_reader){.node = node};
-        err = start(c, job->id, shows_all, r);
+        err = start(c, job->id, query, r);
         if (err == E_NO_RIGHT && !has_started)
             return control_fail(
                 c, err, "%s: only its owner or an admin, with all of the job's permissions, may read its stacks",

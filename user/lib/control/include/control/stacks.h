@@ -3,6 +3,12 @@
 
 #include <control/jobs.h>
 
+/* As the arguments of jobs.profile. With an `ms` of 0, each stack is read once. */
+struct control_stack_query {
+    bool shows_all, counts_idle;
+    uint32_t ms, rate;
+};
+
 struct control_stack_reader {
     uint32_t node;
     handle_t control, report;       /* as of jobs.stacks; the caller closes them */
@@ -10,5 +16,5 @@ struct control_stack_reader {
 };
 
 /* Fails if no task runs, or the caller may not read the job. The caller frees *readers_out. */
-err_t control_stack_readers_start(struct control *c, const struct job_row *job, bool shows_all,
+err_t control_stack_readers_start(struct control *c, const struct job_row *job, const struct control_stack_query *query,
                                   struct control_stack_reader **readers_out, uint32_t *count_out);

@@ -1,4 +1,4 @@
-/* jobs.stacks.
+/* jobs.stacks and jobs.profile.
  *
  *   - Whoever may run a command in the tasks may start the reader. It has the job's rights, because it parses the job's
  *     files. A job of the user role can be read from outside only with the admin role, which an admin's reader keeps.
@@ -13,6 +13,7 @@
 #define CALL_MS      10000u
 #define READER_BYTES (2ull << 30)
 #define WORD_BYTES   32u
+#define OTHER_WORDS  6u /* than those of tasks, with the final NULL */
 
 static bool is_wanted(const struct task *task, uint64_t job)
 {
@@ -20,14 +21,18 @@ static bool is_wanted(const struct task *task, uint64_t job)
 }
 
 /* One allocation, or NULL. */
-static char **make_arguments(const struct jobs_stacks_in *in, size_t tasks)
+static char **make_arguments(const struct jobs_profile_in *in, size_t tasks)
 {
-    char **words = calloc(tasks + 3, sizeof *words + WORD_BYTES), **next = words;
+    char **words = calloc(tasks + OTHER_WORDS, sizeof *words + WORD_BYTES), **next = words;
     if (!words)
         return NULL;
-    char *text = (char *)(words + tasks + 3);
+    char *text = (char *)(words + tasks + OTHER_WORDS);
     *next++ = "stack";
     *next++ = in->shows_all ? "all" : "ranks";
+    *next++ = in->counts_idle ? "idle" : "running";
+    base_format(*next++ = text, WORD_BYTES, "%u", in->ms);
+    base_format(*next++ = text + WORD_BYTES, WORD_BYTES, "%u", in->rate);
+    text += 2 * WORD_BYTES;
     for (const struct task *t = runner.tasks; t; t = t->next) {
         if (!is_wanted(t, in->job))
             continue;
@@ -38,7 +43,7 @@ static char **make_arguments(const struct jobs_stacks_in *in, size_t tasks)
     return words;
 }
 
-static err_t start(uint32_t classes, const struct local_job *job, char **words, struct jobs_stacks_out *out)
+static err_t start(uint32_t classes, const struct local_job *job, char **words, struct jobs_profile_out *out)
 {
     struct spawn s = {.path = STACK_PROGRAM,
                       .arguments = words,
@@ -61,12 +66,12 @@ static err_t start(uint32_t classes, const struct local_job *job, char **words, 
     if (err)
         os_handle_close(report);
     else
-        *out = (struct jobs_stacks_out){
+        *out = (struct jobs_profile_out){
             .control = reader.control, .control_give = true, .report = report, .report_give = true};
     return err;
 }
 
-static err_t start_if_permitted(uint32_t classes, const struct jobs_stacks_in *in, struct jobs_stacks_out *out)
+static err_t start_if_permitted(uint32_t classes, const struct jobs_profile_in *in, struct jobs_profile_out *out)
 {
     const struct local_job *job = NULL;
     size_t tasks = 0;
@@ -86,7 +91,7 @@ static err_t start_if_permitted(uint32_t classes, const struct jobs_stacks_in *i
     return err;
 }
 
-err_t runner_stacks(uint32_t classes, const struct jobs_stacks_in *in, struct jobs_stacks_out *out)
+err_t runner_stacks(uint32_t classes, const struct jobs_profile_in *in, struct jobs_profile_out *out)
 {
     os_mutex_lock(&runner.lock);
     const err_t err = start_if_permitted(classes, in, out);
