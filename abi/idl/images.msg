@@ -72,3 +72,9 @@ op generated 44 "On an environment's root: succeeds unless the user has written 
   in  bool marks
   in  string path[1023]
   fail E_EXISTS, E_NOT_DIRECTORY, E_SYMLINK
+
+op visit 45 "A root of the layer that has `file`, which is a root or an open file of this server. The user of `names` must be the layer's, or an admin"
+  in  handle file
+  in  handle names
+  out handle root
+  fail E_ACCESS, E_FULL, E_NO_MEMORY

@@ -280,3 +280,8 @@ op region 102 "Its first struct region_info that ends above `address`. If that m
   out bytes region[64]
   out bytes name[1040]
   fail E_NOT_FOUND, E_NO_ENTRY, E_ACCESS, E_NOT_SUPPORTED
+
+op name_space 103 "Whether such a process has this node's name space, and not one that it has inherited from another node"
+  in  u32 pid
+  out bool is_local
+  fail E_NOT_FOUND, E_ACCESS, E_NOT_SUPPORTED

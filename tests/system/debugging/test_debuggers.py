@@ -14,6 +14,17 @@ from limits import HANG_S
 PROGRAM = "/data/debugged"
 RELEASE = "set var 'debugged.c'::busy = 0"
 IN_IMAGE = "image run debug"
+SCRIPT = Path(__file__).with_name("job_files.sh")
+SEEN = """links / {0} {0}/inner/note {0}/inner\x20
+notes noted noted noted noted noted
+exe same fd same
+mapped {0}/libc.so.6 ELF
+mapped {0}/napper ELF
+tree inner inner/note libc.so.6 link napper
+mounts Linux character special file
+new
+No such file
+"""
 
 
 @pytest.fixture(scope="module")
@@ -36,6 +47,11 @@ def alice(cluster, tmp_path_factory):
     visitor = account(cluster, folder, "alice")
     ok(visitor.copy(folder / "debugged", PROGRAM))
     return visitor
+
+
+@pytest.fixture(scope="module")
+def bob(cluster, tmp_path_factory):
+    return account(cluster, tmp_path_factory.mktemp("bob"), "bob")
 
 
 def said(person, command):
@@ -74,11 +90,10 @@ def test_strace_counts_the_time_of_calls(alice):
     assert seconds["total"] > seconds["read"] > seconds["close"] > 0
 
 
-def test_the_owner_attaches_to_a_job_on_another_node(cluster, alice, tmp_path):
+def test_the_owner_attaches_to_a_job_on_another_node(cluster, alice, bob):
     ok(alice(f"run --job --name busy --require node!=1 --mem 256M --image debug {PROGRAM} busy"))
     cluster.wait_until(lambda: ok(alice("job logs busy")), "the job to begin", HANG_S)
     pid = int(ok(alice("job logs busy")))
-    bob = account(cluster, tmp_path, "bob")
     assert "Operation not permitted" in said(bob, f"on 2 {IN_IMAGE} {gdb(f'-p {pid}')}")
     assert "Operation not permitted" in said(bob, f"on 2 {IN_IMAGE} strace -p {pid}")
 
@@ -88,13 +103,50 @@ def test_the_owner_attaches_to_a_job_on_another_node(cluster, alice, tmp_path):
 
     stacks, functions = "thread apply all -ascending bt", [" main (", " reader (", " worker ("]
     into_vdso = ["break *'time@plt'", "continue", "stepi 8"]
-    text = said(alice, f"on 2 {IN_IMAGE} " + gdb(f"{PROGRAM} -p {pid}", *into_vdso, stacks, "gcore /data/core"))
+    text = said(alice, f"on 2 {IN_IMAGE} " + gdb(f"-p {pid}", *into_vdso, stacks, "gcore /data/core"))
     assert has_in_order(text, "in __vdso_time", *functions, "Saved corefile", "detached") and "read failed" not in text
     text = said(alice, "job exec busy " + gdb(f"-p {pid}", "bt", RELEASE))
     assert " main (" in text
     assert ok(alice("job wait busy > /dev/null && job logs busy")) == f"{pid}\nscaled 2.5\nread 1\nfrom a child\n"
     text = said(alice, f"on 2 {IN_IMAGE} " + gdb(f"{PROGRAM} /data/core", stacks, "p 'debugged.c'::busy"))
     assert all(function in text for function in functions) and "$1 = 1" in text
+
+
+def test_proc_leads_to_the_files_of_a_process_on_linux(tmp_path):
+    folder = tmp_path / "work"
+    with subprocess.Popen(["bash", SCRIPT, "hold", folder], stdout=subprocess.PIPE, text=True) as holder:
+        try:
+            pid = holder.stdout.readline().strip()
+            seen = subprocess.check_output(["bash", SCRIPT, "look", folder, pid], text=True, timeout=HANG_S)
+            assert seen == SEEN.format(folder)
+        finally:
+            holder.kill()
+
+
+@pytest.mark.parametrize(("node", "folder", "flags"), [(1, "/work", ""), (2, "/tmp/work", ""),
+                                                       (2, "/in/work", "--volume /data/home/alice:/in")])
+def test_proc_leads_only_the_owner_to_the_files_of_a_job(cluster, alice, bob, node, folder, flags):
+    ok(alice.copy(SCRIPT, "/data/job_files.sh"))
+    ok(alice("chmod 644 /data/job_files.sh"))
+    ok(alice(f"run --job --name files --node {node} --image debug {flags} bash /shoal/data/job_files.sh hold {folder}"))
+    pid = int(cluster.wait_until(lambda: ok(alice("job logs files")), "the job to begin", HANG_S))
+    script = f"on {node} {IN_IMAGE} bash /data/job_files.sh"
+    try:
+        assert said(alice, f"{script} look {folder} {pid}") == SEEN.format(folder)
+        assert len(said(alice, f"{script} try {folder} {pid}").split()) == 9
+        assert said(bob, f"{script} try {folder} {pid}") == ""
+    finally:
+        ok(alice("job stop files; job remove files"))
+
+
+def test_gdb_finds_the_libraries_of_a_job_below_its_root(cluster, alice):
+    script = f"mkdir /own; cp {PROGRAM} /lib/x86_64-linux-gnu/libc.so.6 /own; LD_LIBRARY_PATH=/own exec /own/debugged busy"
+    ok(alice(f"run --job --name own --node 1 --image debug sh -c {shlex.quote(script)}"))
+    pid = int(cluster.wait_until(lambda: ok(alice("job logs own")), "the job to begin", HANG_S))
+    target = f"-iex 'set sysroot /proc/{pid}/root' /proc/{pid}/exe -p {pid}"
+    text = said(alice, f"{IN_IMAGE} " + gdb(target, "thread apply all bt", RELEASE))
+    assert " main (" in text and f"from /proc/{pid}/root/own/libc.so.6" in text
+    ok(alice("job wait own"))
 
 
 @pytest.mark.parametrize("cause", ["hangup", "move"])

@@ -105,7 +105,7 @@ err_t path_open_file(handle_t server, const struct start *s, void *context)
     if (s->mount >= NET_FIRST)
         o->device = FILE_DEVICE_NET_FIRST + (s->mount - NET_FIRST);
     /* These servers hold a call while they work on it, and never wait for a named pipe: signals must not cancel it. */
-    if (mount_is_shared(s->mount) || s->mount == ROOT) {
+    if (mount_is_shared(s->mount) || s->mount == ROOT || s->mount == OTHER_ROOT) {
         err = path_send_open(server, s, &o->file);
         return err == E_NODE_BOUND ? open_by_proxy(server, s, &o->file) : err;
     }

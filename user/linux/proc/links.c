@@ -3,9 +3,7 @@
 #include <abi/devices.h>
 #include <abi/directory.h>
 #include <abi/mounts.h>
-#include <abi/net_mounts.h>
 #include <fcntl.h>
-#include <idl/directory.h>
 #include <idl/file.h>
 #include <idl/process.h>
 #include <os/startup.h>
@@ -28,14 +26,30 @@ err_t proc_error(err_t of_server)
 /* ---- names ---- */
 
 /* A file without a name shows as one from O_TMPFILE does on Linux. */
-const char *proc_file_name(struct shown_name *name)
+const char *proc_file_name_in(const struct proc_view *view, struct shown_name *name)
 {
-    if (name->path[0])
-        shoal_name_as_seen(name);
-    else
+    if (!name->path[0])
         snprintf(name->path, sizeof name->path, "%s/#%lu (deleted)",
                  name->device == FILE_DEVICE_DATA ? MOUNT_DATA : "/tmp", name->inode);
+    else if (view->is_own)
+        shoal_name_as_seen(name);
+    else if (view->root)
+        shoal_name_in_root(view->root, name);
+    proc_view_reach_input(view, name->path);
     return name->path;
+}
+
+const char *proc_file_name(struct shown_name *name)
+{
+    return proc_file_name_in(&(struct proc_view){.is_own = true}, name);
+}
+
+static void write_file_name(FILE *to, pid_t pid, struct shown_name *name)
+{
+    struct proc_view view;
+    (void)proc_view_open(pid, &view);
+    fputs(proc_file_name_in(&view, name), to);
+    proc_view_close(&view);
 }
 
 static void write_terminal(FILE *to, uint32_t device)
@@ -48,7 +62,7 @@ static void write_terminal(FILE *to, uint32_t device)
 }
 
 /* Closes the file. */
-static int write_linked(FILE *to, const struct linked_file *file)
+static int write_linked(FILE *to, pid_t pid, const struct linked_file *file)
 {
     struct file_attributes a;
     struct shown_name name = {0};
@@ -60,7 +74,7 @@ static int write_linked(FILE *to, const struct linked_file *file)
     if (err)
         return shoal_errno(err);
     if (is_named && (name.path[0] || a.kind == FILE_REGULAR || a.kind == FILE_DIRECTORY))
-        fputs(proc_file_name(&name), to);
+        write_file_name(to, pid, &name);
     else if (a.kind == FILE_TERMINAL)
         write_terminal(to, device_of_inode(a.inode));
     else if (a.kind == FILE_PIPE || a.kind == FILE_SOCKET)
@@ -133,9 +147,9 @@ static const char *path_in_proc(const struct proc_subject *s)
     return note && note->proc[0] ? note->proc : NULL;
 }
 
-err_t follow_descriptor(const struct proc_subject *s, struct linked_file *out)
+err_t follow_descriptor(const struct proc_subject *s, struct proc_link out)
 {
-    return path_in_proc(s) ? E_OK : proc_take_descriptor(s, out);
+    return path_in_proc(s) ? E_OK : proc_take_descriptor(s, out.file);
 }
 
 int write_descriptor(FILE *to, const struct proc_subject *s)
@@ -148,7 +162,7 @@ int write_descriptor(FILE *to, const struct proc_subject *s)
         return 0;
     }
     const err_t err = proc_take_descriptor(s, &file);
-    return err ? shoal_errno(err) : write_linked(to, &file);
+    return err ? shoal_errno(err) : write_linked(to, s->pid, &file);
 }
 
 int write_descriptor_state(FILE *to, const struct proc_subject *s)
@@ -181,32 +195,37 @@ static err_t take_directory(pid_t pid, enum startup_handle slot, struct linked_f
     return proc_error(process_directory(shoal_process_server(), DEADLINE_NEVER, (uint32_t)pid, slot, &out->handle));
 }
 
-static bool is_own_root(handle_t root)
+/* Leads to the path that the process has recorded as that part. */
+static err_t follow_name(const struct proc_subject *s, process_writer *write, char target_out[PATH_BYTES])
 {
-    struct handle_info its = {0}, own = {0};
-    (void)os_handle_info(root, &its);
-    (void)os_handle_info(shoal_root(), &own);
-    return its.serial == own.serial && its.badge == own.badge;
+    struct proc_view view;
+    err_t err = proc_view_open(s->pid, &view);
+    if (!err && !(err = proc_link_text(&(struct proc_file){.of_process = write}, s, target_out)))
+        err = proc_view_reach(&view, target_out);
+    proc_view_close(&view);
+    return err;
 }
 
-/* A path of a process with another root is looked up there, if the server of that root has it. */
-static err_t follow_name(const struct proc_subject *s, process_writer *write, struct linked_file *out)
+static int write_recorded_program(FILE *to, const struct proc_subject *s)
+{
+    if (s->pid != getpid())
+        return write_part(to, s->pid, PART_PROGRAM, true);
+    fputs(layout.path, to);
+    return 0;
+}
+
+int write_program(FILE *to, const struct proc_subject *s)
 {
     char path[PATH_BYTES];
-    struct linked_file root;
-    err_t err = take_directory(s->pid, STARTUP_ROOT, &root);
-    if (!err && s->pid != getpid() && !is_own_root(root.handle) &&
-        !(err = proc_link_text(&(struct proc_file){.of_process = write}, s, path)) &&
-        strncmp(path, MOUNT_DATA "/", sizeof MOUNT_DATA) != 0 && strcmp(path, MOUNT_DATA) != 0 &&
-        strncmp(path, NET_DIRECTORY "/", sizeof NET_DIRECTORY) != 0) {
-        const handle_t server = root.handle ? root.handle : os_startup_handle(STARTUP_NAMES);
-        *out = (struct linked_file){.descriptor = -1, .flags = O_PATH};
-        if (directory_open_at(server, shoal_linked_deadline(out), OPEN_NAME_ONLY, 0, false, path, server, &out->handle,
-                              NULL, NULL))
-            err = E_ACCESS;
-    }
-    os_handle_close(root.handle);
-    return err;
+    struct proc_view view;
+    const err_t err = proc_link_text(&(struct proc_file){.of_process = write_recorded_program}, s, path);
+    if (err)
+        return shoal_errno(err);
+    (void)proc_view_open(s->pid, &view);
+    proc_view_reach_input(&view, path);
+    proc_view_close(&view);
+    fputs(path, to);
+    return 0;
 }
 
 int write_directory(FILE *to, const struct proc_subject *s)
@@ -221,7 +240,7 @@ int write_directory(FILE *to, const struct proc_subject *s)
     }
     if (take_directory(s->pid, STARTUP_DIRECTORY, &directory) || !directory.handle)
         return write_part(to, s->pid, PART_DIRECTORY, true);
-    return write_linked(to, &directory);
+    return write_linked(to, s->pid, &directory);
 }
 
 int write_root(FILE *to, const struct proc_subject *s)
@@ -229,27 +248,33 @@ int write_root(FILE *to, const struct proc_subject *s)
     struct linked_file top;
     const err_t err = take_directory(s->pid, STARTUP_TOP, &top);
     if (top.handle)
-        return write_linked(to, &top);
+        return write_linked(to, s->pid, &top);
     fputs("/", to);
     return shoal_errno(err);
 }
 
-err_t follow_root(const struct proc_subject *s, struct linked_file *out)
+err_t follow_root(const struct proc_subject *s, struct proc_link out)
 {
-    const err_t err = take_directory(s->pid, STARTUP_TOP, out);
-    return err || out->handle ? err : follow_name(s, write_root, out);
+    struct proc_view view;
+    err_t err = take_directory(s->pid, STARTUP_TOP, out.file);
+    if (err || out.file->handle)
+        return err;
+    if (!(err = proc_view_open(s->pid, &view)) && !view.is_own)
+        err = proc_view_open_top(&view, &out.file->handle);
+    proc_view_close(&view);
+    return err;
 }
 
 /* After chroot, only the root is a working directory without a handle. */
-err_t follow_directory(const struct proc_subject *s, struct linked_file *out)
+err_t follow_directory(const struct proc_subject *s, struct proc_link out)
 {
-    err_t err = take_directory(s->pid, STARTUP_DIRECTORY, out);
-    if (!err && !out->handle)
-        err = take_directory(s->pid, STARTUP_TOP, out);
-    return err || out->handle ? err : follow_name(s, write_directory, out);
+    err_t err = take_directory(s->pid, STARTUP_DIRECTORY, out.file);
+    if (!err && !out.file->handle)
+        err = take_directory(s->pid, STARTUP_TOP, out.file);
+    return err || out.file->handle ? err : follow_name(s, write_directory, out.target);
 }
 
-err_t follow_program(const struct proc_subject *s, struct linked_file *out)
+err_t follow_program(const struct proc_subject *s, struct proc_link out)
 {
-    return follow_name(s, write_program, out);
+    return follow_name(s, write_recorded_program, out.target);
 }

@@ -46,20 +46,20 @@ static err_t next_region(pid_t pid, struct region *r)
     return err;
 }
 
-static void write_region(FILE *to, pid_t pid, struct region *r)
+static void write_region(FILE *to, const struct proc_view *view, struct region *r)
 {
     const struct region_info *i = &r->info;
     const bool shared = (i->memory_flags & MEMORY_SHARED) && !(i->flags & VM_PRIVATE);
     fprintf(to, "%08lx-%08lx %c%c%c%c %08lx 00:%02x %lu ", i->start, i->end, i->flags & VM_READ ? 'r' : '-',
             i->flags & VM_WRITE ? 'w' : '-', i->flags & VM_EXEC ? 'x' : '-', shared ? 's' : 'p', r->offset,
             r->name.device, r->name.inode);
-    for (const char *at = r->name.inode ? proc_file_name(&r->name) : ""; *at; at++) {
+    for (const char *at = r->name.inode ? proc_file_name_in(view, &r->name) : ""; *at; at++) {
         if (*at == '\n')
             fputs("\\012", to);
         else
             fputc(*at, to);
     }
-    if (pid == getpid() && i->start <= layout.first_stack_pointer && layout.first_stack_pointer < i->end)
+    if (view->pid == getpid() && i->start <= layout.first_stack_pointer && layout.first_stack_pointer < i->end)
         fputs("[stack]", to);
     fputc('\n', to);
 }
@@ -72,9 +72,12 @@ static int after_last(err_t err)
 int write_mappings(FILE *to, const struct proc_subject *s)
 {
     struct region r = {0};
+    struct proc_view view;
     err_t err;
+    (void)proc_view_open(s->pid, &view);
     while (!(err = next_region(s->pid, &r)))
-        write_region(to, s->pid, &r);
+        write_region(to, &view, &r);
+    proc_view_close(&view);
     return after_last(err);
 }
 
@@ -195,14 +198,15 @@ static uint64_t take_share(struct undivided *left, uint64_t pages)
 }
 
 /* gdb's gcore leaves out a mapping with the flag dd. */
-static void write_part_sizes(FILE *to, pid_t pid, struct region *part, uint64_t share, bool is_excluded)
+static void write_part_sizes(FILE *to, const struct proc_view *view, struct region *part, uint64_t share,
+                             bool is_excluded)
 {
     const struct region_info *i = &part->info;
     struct sizes sizes = {0};
-    write_region(to, pid, part);
+    write_region(to, view, part);
     fprintf(to, "Size:           %8lu kB\nKernelPageSize:        4 kB\nMMUPageSize:           4 kB\n",
             (i->end - i->start) / 1024);
-    write_resident(to, add_sizes(pid, i, &sizes) ? sizes : estimate(i, share));
+    write_resident(to, add_sizes(view->pid, i, &sizes) ? sizes : estimate(i, share));
     fprintf(to, "VmFlags: %s%s%s%s\n", i->flags & VM_READ ? "rd " : "", i->flags & VM_WRITE ? "wr " : "",
             i->flags & VM_EXEC ? "ex " : "", is_excluded || !(i->flags & VM_READ) ? "dd " : "");
 }
@@ -211,6 +215,7 @@ int write_mapping_sizes(FILE *to, const struct proc_subject *s)
 {
     struct process_details d;
     struct exclusions exclusions;
+    struct proc_view view;
     struct region r = {0};
     err_t err;
     if (shoal_process_details(s->pid, &d))
@@ -220,14 +225,16 @@ int write_mapping_sizes(FILE *to, const struct proc_subject *s)
     struct undivided left = {.resident = d.usage.resident_bytes / PAGE_BYTES};
     while (!next_region(s->pid, &r))
         left.usable += usable_pages(&r.info);
+    (void)proc_view_open(s->pid, &view);
     for (r.info.end = 0; !(err = next_region(s->pid, &r));) {
         for (struct region part = r; part.info.start < r.info.end; part.info.start = part.info.end) {
             part.info.end = r.info.end;
             part.offset = r.name.inode ? r.offset + (part.info.start - r.info.start) : r.offset;
             const bool is_excluded = cut_at_exclusion(&exclusions, &part.info);
-            write_part_sizes(to, s->pid, &part, take_share(&left, usable_pages(&part.info)), is_excluded);
+            write_part_sizes(to, &view, &part, take_share(&left, usable_pages(&part.info)), is_excluded);
         }
     }
+    proc_view_close(&view);
     free(exclusions.ranges);
     return after_last(err);
 }

@@ -183,9 +183,13 @@ static err_t read_link(const struct vfs *v, const struct vfs_node *link, char ta
     struct proc_tree *tree = v->tree;
     const struct proc_file *file = node_file(link->id);
     const struct proc_subject subject = node_subject(tree, link->id);
-    const err_t err = file->follow && !tree->linked.handle ? file->follow(&subject, &tree->linked) : E_OK;
-    strcpy(target_out, ".");
-    return err || tree->linked.handle ? err : proc_link_text(file, &subject, target_out);
+    *target_out = 0;
+    const err_t err = file->follow && !tree->linked.handle
+                          ? file->follow(&subject, (struct proc_link){&tree->linked, target_out})
+                          : E_OK;
+    if (tree->linked.handle)
+        strcpy(target_out, ".");
+    return err || *target_out ? err : proc_link_text(file, &subject, target_out);
 }
 
 /* The process server decides what a role may see, so modes restrict nobody. */

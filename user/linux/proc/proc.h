@@ -19,8 +19,12 @@ struct proc_subject {
 typedef int process_writer(FILE *to, const struct proc_subject *subject);
 typedef void part_writer(FILE *to, const struct proc_subject *subject, int part);
 typedef int process_setter(const struct proc_subject *subject, const char *text);
-/* Without a handle in the result, the link leads where its text says. */
-typedef err_t link_follower(const struct proc_subject *subject, struct linked_file *file_out);
+/* Without a handle or a target in the result, the link leads where its text says. */
+struct proc_link {
+    struct linked_file *file;
+    char *target; /* PATH_BYTES; empty at first */
+};
+typedef err_t link_follower(const struct proc_subject *subject, struct proc_link out);
 
 /* It has one of `text`, `write`, `of_process`, `of_part` and `is_memory`. */
 struct proc_file {
@@ -51,8 +55,7 @@ int proc_next_process(int least); /* 0 begins a new list */
 int proc_next_thread(pid_t pid, int least);
 size_t proc_count_processes(void);
 int write_part(FILE *to, pid_t pid, enum process_part part, bool is_text);
-process_writer write_arguments, write_environment, write_limits, write_name, write_pages, write_program, write_stat,
-    write_status;
+process_writer write_arguments, write_environment, write_limits, write_name, write_pages, write_stat, write_status;
 
 /* ---- proc_memory.c ---- */
 
@@ -61,17 +64,39 @@ long proc_memory_copy(int fd, const struct note *note, const struct iovec *piece
                       bool writes);
 process_writer write_auxiliary;
 
+/* ---- views.c ---- */
+
+/* How the paths of a process relate to the caller's. */
+struct proc_view {
+    pid_t pid;
+    bool is_own;   /* they mean the same */
+    bool is_local; /* it has this node's name space */
+    handle_t root; /* of its layer; HANDLE_NONE if it has none, or the view is the caller's own */
+};
+
+/* After an error, the view is the caller's own. Close it in both cases. */
+err_t proc_view_open(pid_t pid, struct proc_view *view_out);
+void proc_view_close(struct proc_view *view);
+/* Its root directory, which the caller closes. */
+err_t proc_view_open_top(const struct proc_view *view, handle_t *directory_out);
+/* Puts /proc/PID/root before a path of that process, if the caller needs it to reach the file. */
+err_t proc_view_reach(const struct proc_view *view, char path[PATH_BYTES]);
+/* The same, but only for a task's copy of a file, which has one path for all processes with its node's name space. */
+void proc_view_reach_input(const struct proc_view *view, char path[PATH_BYTES]);
+
 /* ---- links.c ---- */
 
 /* What an error of the process server means for a path. */
 err_t proc_error(err_t of_server);
 /* Rewrites the path for the caller, and returns it. */
 const char *proc_file_name(struct shown_name *name);
+/* The same for a file of the view's process. */
+const char *proc_file_name_in(const struct proc_view *view, struct shown_name *name);
 bool proc_shows_files(pid_t pid);
 int proc_next_descriptor(pid_t pid, int least);
 err_t proc_take_descriptor(const struct proc_subject *subject, struct linked_file *file_out);
 uint32_t proc_descriptor_mode(const struct proc_subject *subject);
-process_writer write_descriptor, write_descriptor_state, write_directory, write_root;
+process_writer write_descriptor, write_descriptor_state, write_directory, write_program, write_root;
 link_follower follow_descriptor, follow_directory, follow_program, follow_root;
 
 /* ---- maps.c, mapped_files.c ---- */

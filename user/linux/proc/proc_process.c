@@ -1,5 +1,6 @@
 /* The contents of /proc/PID. They come from the process server, except for what only the process itself knows. */
 #include <abi/devices.h>
+#include <abi/mounts.h>
 #include <abi/paging.h>
 #include <idl/process.h>
 #include <os/startup.h>
@@ -20,6 +21,16 @@
 
 _Static_assert(sizeof(struct shown_ids) == sizeof(struct inherited_ids), "PART_IDS");
 
+/* A task sees its copy of the program under the original's path. For others, only the copy's own path leads to it. */
+static struct process_span program_span(void)
+{
+    static struct shown_name mapped;
+    mapped_file_at(layout.start, &(uint64_t){0}, &mapped);
+    if (strncmp(mapped.path, MOUNT_JOBS "/", sizeof MOUNT_JOBS) == 0)
+        return (struct process_span){(uint64_t)mapped.path, sizeof mapped.path};
+    return (struct process_span){(uint64_t)layout.path, sizeof layout.path};
+}
+
 void proc_publish(void)
 {
     struct process_parts *parts = mmap((void *)PROCESS_PARTS_VA, PAGE_BYTES, PROT_READ | PROT_WRITE,
@@ -30,7 +41,7 @@ void proc_publish(void)
     spans[PART_ARGUMENTS] = (struct process_span){(uint64_t)layout.arguments, layout.environment - layout.arguments};
     spans[PART_ENVIRONMENT] =
         (struct process_span){(uint64_t)layout.environment, layout.strings_end - layout.environment};
-    spans[PART_PROGRAM] = (struct process_span){(uint64_t)layout.path, sizeof layout.path};
+    spans[PART_PROGRAM] = program_span();
     spans[PART_DIRECTORY] = shoal_directory_span();
     spans[PART_LIMITS] = shoal_limits_span();
     spans[PART_IDS] = (struct process_span){(uint64_t)shoal_inherited_user(), 2 * sizeof(struct shown_ids)};
@@ -350,14 +361,6 @@ int write_arguments(FILE *to, const struct proc_subject *s)
 int write_environment(FILE *to, const struct proc_subject *s)
 {
     return write_part(to, s->pid, PART_ENVIRONMENT, false);
-}
-
-int write_program(FILE *to, const struct proc_subject *s)
-{
-    if (s->pid != getpid())
-        return write_part(to, s->pid, PART_PROGRAM, true);
-    fputs(layout.path, to);
-    return 0;
 }
 
 static void write_limit(FILE *to, rlim_t value)

@@ -111,6 +111,22 @@ static err_t serve_reset(struct request *r, const struct images_reset_in *in, st
     return E_OK;
 }
 
+/* Whoever has a directory can reach its root through "..", so this gives the layer's user nothing new. */
+static err_t serve_visit(struct request *r, const struct images_visit_in *in, struct images_visit_out *out)
+{
+    uint32_t user;
+    struct object *o = user_of(in->names, &user) ? NULL : object_hold(vfs_badge_of(r, in->file));
+    if (!o)
+        return E_ACCESS;
+    struct layer *l = o->layer;
+    os_mutex_lock(&l->mutex);
+    const err_t err = user == l->user || user == OWNER_ADMIN ? object_create(l, NULL, 0, &out->root) : E_ACCESS;
+    os_mutex_unlock(&l->mutex);
+    object_release(o);
+    out->root_give = !err;
+    return err;
+}
+
 static err_t serve_identity(struct request *r, const struct images_identity_in *in, struct images_identity_out *out)
 {
     *out = (struct images_identity_out){strcpy(worker_of(r)->scratch, layer_of(r)->content->hash), IMAGE_HASH_CHARS};
@@ -134,6 +150,7 @@ static const struct images_server image_handlers = {.mount = serve_mount,
                                                     .update_temporary = serve_update_temporary,
                                                     .generated = serve_generated,
                                                     .reset = serve_reset,
+                                                    .visit = serve_visit,
                                                     .identity = serve_identity,
                                                     .config = serve_config,
                                                     .locate = serve_locate,
@@ -175,7 +192,7 @@ static err_t dispatch_to(struct object *o, const struct service *service, struct
     worker_of(r)->object = o;
     const uint32_t op = TAG_OP(r->in.tag);
     if (op == IMAGES_OP_ENVIRONMENT || op == IMAGES_OP_FIND_TEMPORARY || op == IMAGES_OP_UPDATE_TEMPORARY ||
-        op == IMAGES_OP_RESET)
+        op == IMAGES_OP_RESET || op == IMAGES_OP_VISIT)
         return o ? E_BAD_SYSCALL : service->dispatch(service->handlers, r); /* they take the mutexes of layers */
     if (!o)
         return op == IMAGES_OP_MOUNT || op == IMAGES_OP_MAKE_STORE || op == IMAGES_OP_MAKE_GROUP_STORE

@@ -256,6 +256,7 @@ void group_hang_up(const struct child *ended);
 PROCESS_HANDLER(descriptor);
 PROCESS_HANDLER(directory);
 PROCESS_HANDLER(region);
+PROCESS_HANDLER(name_space);
 bool children_share_login(const struct child *a, const struct child *b); /* or a task, or an `allow` command */
 
 /* monitor.c, activity.c, nice.c */

@@ -261,6 +261,7 @@ const struct process_server process_handlers = {
     .descriptor = serve_descriptor,
     .directory = serve_directory,
     .region = serve_region,
+    .name_space = serve_name_space,
     .thread = serve_thread,
     .switches = serve_switches,
     .activity = serve_activity,

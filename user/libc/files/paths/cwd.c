@@ -47,6 +47,8 @@ err_t path_enter_directory(handle_t server, const struct start *s, void *directo
         const err_t found = proc_mount_send(s, path_send_attributes, &a);
         return !found && s->mount == OPEN_FILE && a.kind == FILE_DIRECTORY ? E_ACCESS : found;
     }
+    if (s->mount == OTHER_ROOT) /* it would have no name to pass on */
+        return E_ACCESS;
     if (s->name && is_fixed(s->name))
         return E_OK;
     err_t err = path_send_open(server, s, &o);

@@ -56,7 +56,7 @@ static struct handle_info info_of(handle_t handle)
 }
 
 /* Shoal's own commands need these in every image. */
-static bool is_in_store(const char *path)
+bool mount_is_in_store(const char *path)
 {
     return IS_UNDER(path, MOUNT_DATA "/.jobs") || IS_UNDER(path, MOUNT_DATA "/.images");
 }
@@ -78,7 +78,7 @@ static bool look_up(const char *absolute, struct start *s)
     s->is_bound = path != absolute;
     if (mount_is_data(path)) {
         s->mount = DATA;
-        return in_image && !is_in_store(path);
+        return in_image && !mount_is_in_store(path);
     }
     if (find_in_net(path, s))
         return in_image && mount_is_shared(s->mount);
@@ -130,7 +130,7 @@ const char *mount_inherited_path(const char *absolute)
     return s.mount == INHERITED_NAMES && !chroot_is_set ? s.path : NULL;
 }
 
-static err_t move_outside(char path[PATH_MAX_BYTES])
+err_t mount_move_outside(char path[PATH_MAX_BYTES])
 {
     const size_t prefix = strlen(MOUNT_OUTSIDE);
     const size_t length = path[1] ? strlen(path) : 0;
@@ -151,7 +151,7 @@ static err_t move_into_image(handle_t directory, char path[PATH_MAX_BYTES])
     const err_t err = mount_is_shared(s.mount) ? volumes_name(directory, path) : E_UNREACHABLE;
     if (err == E_UNREACHABLE && s.mount >= NET_FIRST) /* it has the same path in an image */
         return E_OK;
-    return err == E_UNREACHABLE ? move_outside(path) : err;
+    return err == E_UNREACHABLE ? mount_move_outside(path) : err;
 }
 
 err_t mount_path_of(handle_t directory, char path[PATH_MAX_BYTES])
@@ -218,11 +218,16 @@ handle_t shoal_root(void)
     return os_startup_handle(STARTUP_ROOT);
 }
 
+err_t mount_image_service(handle_t *service_out)
+{
+    return names_open(mount_local_names(), DEADLINE_NEVER, OPEN_READ | OPEN_WRITE, 0, "/svc/images", service_out, NULL,
+                      NULL);
+}
+
 err_t shoal_root_enter(const char *hash)
 {
     handle_t service, root;
-    err_t err =
-        names_open(mount_local_names(), DEADLINE_NEVER, OPEN_READ | OPEN_WRITE, 0, "/svc/images", &service, NULL, NULL);
+    err_t err = mount_image_service(&service);
     if (err)
         return err == E_NO_ENTRY ? E_NO_DEVICE : err;
     err = images_mount(service, DEADLINE_NEVER, hash, mount_local_names(), &root);
@@ -286,6 +291,8 @@ err_t mount_send(const struct start *s, path_request *request, void *context)
     }
     if (s->mount == ROOT)
         return send_to_root(s, request, context);
+    if (s->mount == OTHER_ROOT)
+        return other_root_send(s, request, context);
     if (s->mount == PROC || s->mount == OPEN_FILE)
         return proc_mount_send(s, request, context);
     return request(s->mount == LOCAL_NAMES ? mount_local_names() : libc_names(), s, context);

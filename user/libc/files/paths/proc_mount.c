@@ -105,13 +105,15 @@ err_t linked_file_open(const struct linked_file *file, const struct request_ids 
     if (a.kind == FILE_REGULAR) {
         struct request_ids of_existing = ids ? *ids : (struct request_ids){0};
         of_existing.names_owner = false;
-        const struct start s = {
+        struct start s = {
             .mount = mount_of(file->handle), .directory = file->handle, .path = "", .ids = ids ? &of_existing : NULL};
-        if (s.mount != UNKNOWN_MOUNT) {
+        err = s.mount == UNKNOWN_MOUNT ? E_SYMLINK : mount_send(&s, request_reopen, o);
+        if (err == E_SYMLINK) {
+            s.mount = OTHER_ROOT;
             err = mount_send(&s, request_reopen, o);
-            if (err != E_SYMLINK && err != E_BAD_SYSCALL && err != E_ACCESS)
-                return err;
         }
+        if (err != E_SYMLINK && err != E_BAD_SYSCALL && err != E_ACCESS)
+            return err;
         o->handle = HANDLE_NONE;
         if (!is_own || !allows(file->flags, o->flags))
             return E_ACCESS;

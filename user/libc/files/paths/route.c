@@ -4,18 +4,22 @@
  *   request is sent again. The start stays a handle, so a rename of the directories before it changes nothing.
  * - Only a directory next to a mount is asked for its name, which the mount table needs.
  * - /proc and /sys have fixed names, so a path there stays absolute. A link there may lead to an open file.
+ * - Such a link may also lead into another process's layer, whose names mean nothing in this process.
  * - The mount table sees only the beginning of an absolute path. One with ".." therefore advances first.
  * - A server follows up to SERVERS_LINKS links in a request without saying so. Near SYMLOOP_MAX a path advances to its
  *   end first, so that all are counted.
  * - E_SYMLINK comes only from a request, and says that its server did nothing and leaves the path to the caller. What
  *   the route does next has results of its own, which do not leave this file. */
 #define _GNU_SOURCE
+#include <abi/directory.h>
+#include <abi/mounts.h>
 #include <abi/path_stop.h>
 #include <base/assert.h>
 #include <fcntl.h>
 #include <idl/directory.h>
 #include <limits.h>
 #include <os/syscall.h>
+#include <shoal/mounts.h>
 #include <string.h>
 
 #include "request_ids.h"
@@ -107,17 +111,64 @@ static err_t name_start(const struct route *r, char absolute[PATH_MAX_BYTES], co
 
 /* Functions with a buffer are not inlined, so that a usual path needs no stack for it. */
 
+/* The path continues in this node's name space, which has the mount points of /data and /net too. */
+__attribute__((noinline)) static err_t leave_other_root(struct route *r)
+{
+    char outside[LONG_PATH_BYTES];
+    handle_t top;
+    err_t err = other_root_leave(r->start.directory, r->start.path, outside);
+    if (!err && mount_is_proc(outside))
+        return continue_with(r, "", "", outside);
+    if (err || (err = shoal_open_top(HANDLE_NONE, &top)))
+        return err;
+    drop_directory(r);
+    r->start.directory = top;
+    r->start.mount = mount_of(top);
+    return continue_with(r, "", "", outside + strspn(outside, "/"));
+}
+
+/* A link in /proc has led to the root of this node's name space, and the mount table has another node's /tmp. */
+static bool goes_to_local_tmp(const struct route *r, const char *name, const char *rest)
+{
+    return r->start.mount == LOCAL_NAMES && !r->start.name && strcmp(name, shoal_root() ? MOUNT_OUTSIDE : "/") == 0 &&
+           strncmp(rest, "tmp", strlen("tmp")) == 0 && strcspn(rest, "/") == strlen("tmp");
+}
+
+static err_t enter_local_tmp(struct route *r, const char *rest)
+{
+    struct opening o = {.flags = OPEN_NAME_ONLY | OPEN_DIRECTORY};
+    const err_t err = mount_send(&(struct start){.mount = LOCAL_NAMES, .path = "/tmp"}, path_send_open, &o);
+    if (err)
+        return err;
+    drop_directory(r);
+    r->start.directory = o.handle;
+    return continue_with(r, "", "", rest + strspn(rest, "/"));
+}
+
 __attribute__((noinline)) static err_t cross_mount(struct route *r)
 {
     char name[PATH_MAX_BYTES];
     const char *rest;
+    if (r->start.mount == OTHER_ROOT)
+        return leave_other_root(r);
     const err_t err = name_start(r, name, &rest);
     if (err)
         return err == E_UNREACHABLE ? E_NO_ENTRY : err;
+    if (goes_to_local_tmp(r, name, rest))
+        return enter_local_tmp(r, rest + strlen("tmp"));
     if (!begins_with_dots(rest))
         return continue_with(r, name, "/", rest);
     *strrchr(name, '/') = 0;
     return continue_with(r, name, "/", rest + 1);
+}
+
+/* For a directory that no server of this process knows. A working directory counts by its name. */
+static bool enter_other_root(struct route *r)
+{
+    if (r->is_at_cwd || !r->start.directory || r->start.mount == OTHER_ROOT || !other_root_has(r->start.directory))
+        return false;
+    r->start.mount = OTHER_ROOT;
+    return true;
 }
 
 static bool follows(const struct route *r)
@@ -206,6 +257,8 @@ __attribute__((noinline)) static err_t ask_server(struct route *r)
     const size_t length = strlen(r->start.path);
     a.top = a.reached = HANDLE_NONE;
     err_t err = send_advance(r, length >= PATH_MAX_BYTES, &a);
+    if (err == E_SYMLINK && enter_other_root(r))
+        return E_OK;
     if (err == E_SYMLINK || (err == E_GONE && r->start.directory && !r->hops))
         return ROUTE_AT_MOUNT;
     if (err)
@@ -225,7 +278,7 @@ __attribute__((noinline)) static err_t ask_server(struct route *r)
     return !err && a.stop == PATH_STOP_MOUNT ? ROUTE_AT_MOUNT : err;
 }
 
-/* Another process's directory may lie in another root, where its name means something else. */
+/* Another process's directory may have a server where its name means something else. */
 static err_t continue_at_file(struct route *r, const char *rest)
 {
     struct file_attributes a;
@@ -233,7 +286,10 @@ static err_t continue_at_file(struct route *r, const char *rest)
     err_t err = shoal_linked_attributes(&r->linked, &a);
     if (err)
         return err;
-    if (a.kind != FILE_DIRECTORY || (r->linked.descriptor < 0 && mount_check(r->linked.handle))) {
+    const bool is_unknown = a.kind == FILE_DIRECTORY && mount_check(r->linked.handle);
+    if (is_unknown && enter_other_root(r))
+        return continue_with(r, "", "", rest + strspn(rest, "/"));
+    if (a.kind != FILE_DIRECTORY || (r->linked.descriptor < 0 && is_unknown)) {
         r->is_at_end = true;
         if (*rest)
             return a.kind == FILE_DIRECTORY ? E_ACCESS : E_NOT_DIRECTORY;
@@ -262,7 +318,7 @@ __attribute__((noinline)) static err_t ask_proc(struct route *r)
 static err_t advance(struct route *r)
 {
     r->is_at_end = false;
-    err_t err = mount_binds_mention(r->start.path) ? end_by_name(r, true) : E_OK;
+    err_t err = r->start.mount != OTHER_ROOT && mount_binds_mention(r->start.path) ? end_by_name(r, true) : E_OK;
     if (err || r->is_at_end)
         return err;
     err = r->start.mount == PROC ? ask_proc(r) : ask_server(r);
@@ -313,7 +369,7 @@ static err_t begin(struct route *r, struct path_at path)
         return E_NOT_DIRECTORY;
     r->start.directory = r->file ? r->file->handle : cwd_duplicate();
     r->start.mount = r->start.directory ? mount_of(r->start.directory) : UNKNOWN_MOUNT;
-    return r->start.mount == UNKNOWN_MOUNT ? cross_mount(r) : E_OK;
+    return r->start.mount == UNKNOWN_MOUNT && !enter_other_root(r) ? cross_mount(r) : E_OK;
 }
 
 /* ---- requests ---- */
@@ -348,7 +404,9 @@ static err_t send(const struct route *routes, uint32_t count, path_request *requ
         return err;
     if (!is_at_end)
         return ROUTE_MUST_ADVANCE;
-    if (has_directory)
+    if (starts->mount == OTHER_ROOT && count > 1) /* two layers */
+        return E_CROSS_DEVICE;
+    if (has_directory && starts->mount != OTHER_ROOT)
         err = path_name_send(starts, count, request, context);
     return err == E_SYMLINK ? E_FINAL_LINK : err;
 }
@@ -422,6 +480,8 @@ __attribute__((noinline)) static err_t name_end(const struct route *r, char abso
     char whole[ABSOLUTE_BYTES];
     const char *rest;
     ASSERT(r->is_at_end);
+    if (r->start.mount == OTHER_ROOT)
+        return E_ACCESS;
     err_t err = name_start(r, whole, &rest);
     if (err || (err = path_name_append(whole, rest)))
         return err;

@@ -12,9 +12,10 @@
     ((path)[0] && (path)[1] == (directory)[1] && strncmp(path, directory, sizeof(directory) - 1) == 0 &&               \
      ((path)[sizeof(directory) - 1] == 0 || (path)[sizeof(directory) - 1] == '/'))
 
-/* OPEN_FILE is no file system: a link in /proc has led to the start's handle, and the path ends there. A mount
- * under /net is NET_FIRST plus its number. */
-enum mount { INHERITED_NAMES, LOCAL_NAMES, DATA, ROOT, PROC, OPEN_FILE, UNKNOWN_MOUNT, NET_FIRST };
+/* OPEN_FILE is no file system: a link in /proc has led to the start's handle, and the path ends there.
+ * OTHER_ROOT is the layer of another process, in which the start's directory lies. A mount under /net is NET_FIRST plus
+ * its number. */
+enum mount { INHERITED_NAMES, LOCAL_NAMES, DATA, ROOT, PROC, OPEN_FILE, OTHER_ROOT, UNKNOWN_MOUNT, NET_FIRST };
 
 /* Whether all nodes have the file system, so that volumes can lie in it. */
 static inline bool mount_is_shared(enum mount mount)
@@ -79,6 +80,9 @@ err_t path_resolve(struct path_at path, char absolute[PATH_MAX_BYTES]);
 err_t mount_find(const char *absolute, struct start *start_out);
 enum mount mount_of(handle_t directory);
 bool mount_is_proc(const char *absolute);
+bool mount_is_in_store(const char *absolute);        /* no volume hides the stores of jobs and images */
+err_t mount_move_outside(char path[PATH_MAX_BYTES]); /* puts MOUNT_OUTSIDE before it */
+err_t mount_image_service(handle_t *service_out);    /* the caller closes it */
 /* E_NOT_SUPPORTED: no server of this process takes paths that start at the directory. */
 err_t mount_check(handle_t directory);
 err_t mount_send(const struct start *s, path_request *request, void *context);
@@ -113,6 +117,12 @@ path_request path_open_file, path_enter_directory; /* of files.c and cwd.c */
 struct opening;
 err_t linked_file_open(const struct linked_file *file, const struct request_ids *ids, struct opening *o,
                        uint32_t *device_out);
+
+/* ---- other_roots.c ---- */
+bool other_root_has(handle_t file); /* it lies in a layer that this process may use */
+err_t other_root_send(const struct start *s, path_request *request, void *context);
+/* For a path that reaches a mount point from the directory: the name that it has outside any image. */
+err_t other_root_leave(handle_t directory, const char *path, char absolute_out[LONG_PATH_BYTES]);
 
 /* ---- binds.c ---- */
 void mount_binds_start(void);

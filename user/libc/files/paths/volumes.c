@@ -60,11 +60,11 @@ static char *last_slash(const char *absolute)
     return strrchr(absolute, '/');
 }
 
-static err_t read_volume(uint32_t number, struct volume *v)
+static err_t read_volume(handle_t root, uint32_t number, struct volume *v)
 {
     char link[LINK_BYTES], text[NAMES_READLINK_TARGET_MAX + 1], *rest = text;
     err_t err;
-    while ((err = names_readlink(shoal_root(), DEADLINE_NEVER, link_of(number, link), text)) == E_INTERRUPTED)
+    while ((err = names_readlink(root, DEADLINE_NEVER, link_of(number, link), text)) == E_INTERRUPTED)
         continue;
     if (err)
         return err == E_NO_ENTRY ? err : E_IO;
@@ -87,7 +87,8 @@ __attribute__((noinline)) static err_t read_volumes(void)
 {
     struct volume *list = NULL, *none = NULL, found;
     err_t err = E_OK;
-    for (uint32_t number = 0; number <= NUMBER_MAX && !err && !(err = read_volume(number, &found)); number++) {
+    for (uint32_t number = 0; number <= NUMBER_MAX && !err && !(err = read_volume(shoal_root(), number, &found));
+         number++) {
         struct volume *v = malloc(sizeof *v);
         found.next = list;
         if (v)
@@ -139,7 +140,7 @@ err_t shoal_root_set_volume(const char *folder)
 err_t shoal_root_volume(uint32_t number, char source_out[VOLUME_PATH_BYTES])
 {
     struct volume v;
-    const err_t err = number > NUMBER_MAX ? E_NO_ENTRY : read_volume(number, &v);
+    const err_t err = number > NUMBER_MAX ? E_NO_ENTRY : read_volume(shoal_root(), number, &v);
     if (!err)
         strcpy(source_out, v.source);
     return err;
@@ -294,6 +295,17 @@ err_t volumes_route(struct start *s)
     return E_OK;
 }
 
+static err_t replace_head(char *path, size_t capacity, const char *old, const char *new)
+{
+    const char *rest = path + strlen(old);
+    const size_t head = strlen(new), tail = strlen(rest) + 1;
+    if (head + tail > capacity)
+        return E_TOO_LONG;
+    memmove(path + head, rest, tail);
+    memcpy(path, new, head);
+    return E_OK;
+}
+
 err_t volumes_name(handle_t directory, char path[PATH_MAX_BYTES])
 {
     err_t err = learn();
@@ -304,13 +316,23 @@ err_t volumes_name(handle_t directory, char path[PATH_MAX_BYTES])
         v = v->next;
     if (!v)
         return E_UNREACHABLE;
-    const char *rest = path + strlen(v->source);
-    const size_t head = strlen(v->target), tail = strlen(rest) + 1;
-    if (head + tail > PATH_MAX_BYTES)
-        return E_TOO_LONG;
-    memmove(path + head, rest, tail);
-    memcpy(path, v->target, head);
-    return E_OK;
+    return replace_head(path, PATH_MAX_BYTES, v->source, v->target);
+}
+
+err_t volumes_translate(handle_t root, enum volume_side from, char *path, size_t capacity)
+{
+    struct volume v, inner = {0};
+    uint32_t count = 0;
+    err_t err = E_OK;
+    for (; count <= NUMBER_MAX && !(err = read_volume(root, count, &v)); count++)
+        if (v.source[0] && below(path, from == VOLUME_SOURCE ? v.source : v.target))
+            inner = v;
+    if (err && err != E_NO_ENTRY)
+        return err;
+    if (!inner.source[0])
+        return count ? E_UNREACHABLE : E_OK;
+    return from == VOLUME_SOURCE ? replace_head(path, capacity, inner.source, inner.target)
+                                 : replace_head(path, capacity, inner.target, inner.source);
 }
 
 bool volumes_exist(void)

@@ -12,6 +12,10 @@ uint64_t volumes_top_inode(handle_t directory);
 /* Turns a path of the cluster's /data, or of /net, into this process's. `directory` is open at it, or HANDLE_NONE.
  * E_UNREACHABLE: no volume has it. */
 err_t volumes_name(handle_t directory, char path[PATH_MAX_BYTES]);
+/* Moves a path from one side of another root's volumes to the other side. E_UNREACHABLE: that root has volumes, and
+ * none has the path, which is unchanged. */
+enum volume_side { VOLUME_SOURCE, VOLUME_TARGET };
+err_t volumes_translate(handle_t root, enum volume_side from, char *path, size_t capacity);
 bool volumes_exist(void); /* true in doubt */
 bool volumes_forbid_changes(struct path_at in_data);
 bool volumes_have_target(const char *absolute);

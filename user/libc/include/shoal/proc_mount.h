@@ -42,6 +42,12 @@ err_t shoal_linked_attributes(const struct linked_file *file, struct file_attrib
 int shoal_path_descriptor(int directory, const char *path);
 /* Turns the answer of file.name into the path that this process has for the file. */
 void shoal_name_as_seen(struct shown_name *name);
+/* A root of the layer that has this root or open file, which the caller closes. E_ACCESS: it is another user's. */
+err_t shoal_root_visit(handle_t in_layer, handle_t *root_out);
+/* As shoal_name_as_seen, for the processes of such a root. */
+void shoal_name_in_root(handle_t root, struct shown_name *name);
+/* The root directory of a root or a name space. HANDLE_NONE stands for this node's. The caller closes it. */
+err_t shoal_open_top(handle_t root, handle_t *directory_out);
 /* Sets the fields about descriptors. */
 void shoal_show_descriptors(struct shown_files *files);
 /* From now on the library treats the open file as read-only. Its handle can still write. */

@@ -114,6 +114,23 @@ err_t serve_directory(struct request *r, const struct process_directory_in *in, 
     return copy_handle(c, startup.handles[in->slot], &out->directory) ? E_NOT_FOUND : E_OK;
 }
 
+err_t serve_name_space(struct request *r, const struct process_name_space_in *in, struct process_name_space_out *out)
+{
+    const struct child *c;
+    struct shown_files files;
+    struct handle_info info = {0};
+    handle_t its, copy;
+    const err_t err = find_files(r, in->pid, &c, &files);
+    if (err)
+        return err;
+    if (!child_read(c, STARTUP_VA + offsetof(struct startup, handles[STARTUP_NAMES]), &its, sizeof its) ||
+        copy_handle(c, its, &copy))
+        return E_NOT_FOUND;
+    out->is_local = !os_handle_info(copy, &info) && !info.remote;
+    os_handle_close(copy);
+    return E_OK;
+}
+
 static bool find_mapping(const struct child *c, const struct shown_files *files, uint64_t address,
                          struct shown_mapping *out)
 {
