@@ -285,10 +285,11 @@ op fits 92 "As `explain`, which ends at NODES_MAX, for the nodes with a number a
   out bytes rows[3072]
   fail E_NOT_FOUND, E_BAD_MESSAGE
 
-op partition_members 93 "As `partition_plan`, with a struct node_set of abi/node_set.h in addition to the row's mask"
+op partition_members 93 "As `partition_plan`, with a struct node_set of abi/node_set.h in addition to the row's mask, and a struct job_partition_groups"
   in  u32 index
   out bytes row[3072]
   out bytes members[128]
+  out bytes groups[512]
   fail E_NOT_FOUND
 
 op resolve_any 94 "As `resolve`, which ends at NODES_MAX, for all numbers. Of more than 64 nodes, each call has 64"
@@ -299,3 +300,9 @@ op resolve_any 94 "As `resolve`, which ends at NODES_MAX, for all numbers. Of mo
 op running_nodes 95 "struct job_nodes_row of abi/job_nodes.h, for the jobs with an id above `after` that run on a node above NODES_MAX"
   in  u64 after
   out bytes rows[3900]
+
+op set_partition_groups 96 "As `set_partition_plan`, which keeps a partition's groups, with a struct job_partition_groups"
+  in  bytes row[3072]
+  in  bytes groups[512]
+  out string refusal[255]
+  fail E_NO_RIGHT, E_BAD_MESSAGE

@@ -265,6 +265,7 @@ bool level_allows_queueing(const struct sched *s, char refusal[JOB_TEXT_MAX + 1]
 bool level_allows_planning(const struct sched *s, char refusal[JOB_TEXT_MAX + 1]);
 /* False, with a refusal, below SCHED_LEVEL_HISTORY. */
 bool level_allows(const struct sched *s, const char *what, char refusal[JOB_TEXT_MAX + 1]);
+bool has_level(const struct sched *s, uint32_t level, char refusal[JOB_TEXT_MAX + 1]);
 
 /* From then on it waits for other jobs only by rank. */
 static inline bool job_has_started(const struct sched_job *job)
@@ -464,6 +465,8 @@ struct node_set partition_nodes(const struct sched *s, const struct job_partitio
 bool partitions_are_down(const struct sched *s, const char *names);
 void partitions_forget_removed(struct sched *s);
 bool partitions_exist(const struct sched *s, const char *names);
+/* Of a list of partitions that exist, the first to which the user may not submit. NULL: there is none. */
+const struct job_partition_row *partition_closed_to(const struct sched *s, const char *names, uint32_t user);
 /* False, with a refusal, unless its owner and all its partitions allow this time limit. */
 bool time_limit_admits(const struct sched *s, const struct sched_spec *spec, uint64_t timeout_ms,
                        char refusal[JOB_TEXT_MAX + 1]);

@@ -1,4 +1,4 @@
-/* What an admin plans: licenses, maintenance windows, and the nodes and states of partitions. See
+/* What an admin plans: licenses, maintenance windows, and the nodes, states and groups of partitions. See
  * abi/idl/scheduler.msg. */
 #pragma once
 
@@ -23,6 +23,14 @@ struct job_partition_plan {
     struct job_partition_row row;
     uint32_t state, reserved;
     struct job_node_list nodes; /* the partition has those that meet `row.require` */
+};
+
+#define JOB_PARTITION_GROUPS 64u
+
+/* Their members may submit to a partition, besides the accounts in its row. With neither, it is open to all. */
+struct job_partition_groups {
+    uint32_t count;
+    uint32_t ids[JOB_PARTITION_GROUPS];
 };
 
 #define JOB_LICENSES_MAX      64u

@@ -11,7 +11,7 @@ bool level_allows(const struct sched *s, const char *what, char refusal[JOB_TEXT
     return !refusal[0];
 }
 
-static bool has_level(const struct sched *s, uint32_t level, char refusal[JOB_TEXT_MAX + 1])
+bool has_level(const struct sched *s, uint32_t level, char refusal[JOB_TEXT_MAX + 1])
 {
     refusal[0] = 0;
     if (s->level < level)

@@ -134,6 +134,7 @@ struct sched_job *sched_restore(struct sched *s, const struct job_summary *past,
 static bool may_retry(const struct sched *s, const struct sched_job *job, char refusal[JOB_TEXT_MAX + 1])
 {
     const struct sched_job *same = job->finished ? job_with_same_name(s, &job->spec) : NULL;
+    const struct job_partition_row *closed;
     if (!level_allows(s, "`job retry`", refusal))
         return false;
     const struct sched_job *cause = job->failed_dependency ? sched_find(s, job->failed_dependency) : NULL;
@@ -152,6 +153,8 @@ static bool may_retry(const struct sched *s, const struct sched_job *job, char r
         REFUSE(refusal, "it has not finished on all its nodes");
     else if (!partitions_exist(s, job->partition))
         REFUSE(refusal, "its partition, %s, has been removed; submit it again", job->partition);
+    else if (job->finished && (closed = partition_closed_to(s, job->partition, cluster_user(job->spec.classes))))
+        REFUSE(refusal, "its partition, %s, is no longer open to its owner; submit it again", closed->name);
     else if (same)
         REFUSE(refusal, "job %llu is named %s and has not finished", (unsigned long long)same->id, same->name);
     else if (job->finished && s->queue_count >= queue_places(s))

@@ -1,12 +1,18 @@
-/* Partitions: named sets of nodes, each with its time limits and accounts. A job keeps its partition's name, so a
- * change of the nodes applies to queued jobs. The other rules apply when a job is submitted or changed. Of a
- * list of partitions, a job keeps those that admit it.
+/* Partitions: named sets of nodes, each with its time limits, accounts and groups. A job keeps its partition's name, so
+ * a change of the nodes applies to queued jobs. The other rules apply when a job is submitted or changed. Of a list of
+ * partitions, a job keeps those that admit it.
  *
- * Version 2 of the record has a state and a set of nodes before the accounts. Only a partition that needs it has it. */
+ * Version 2 of the record has a state and a set of nodes before the accounts, and version 3 has the groups after
+ * those nodes. A partition has the lowest version that can describe it. */
 #include "../state/stored.h"
 
-#define PARTITION_BYTES (sizeof(struct job_partition_row) + 2 + NODE_LIST_BYTES)
+#define PARTITION_BYTES (sizeof(struct job_partition_row) + 2 + NODE_LIST_BYTES + sizeof(struct job_partition_groups))
 #define PLAN_VERSION    2u
+#define GROUPS_VERSION  3u
+
+#define LEVEL_PARTITION_GROUPS 8u
+
+_Static_assert(PARTITION_BYTES + 2 * SCHED_RECORD_BYTES < SCHED_BATCH_BYTES, "a record fits one batch");
 
 const struct job_partition_row *partition_next(const struct sched *s, const char **names)
 {
@@ -24,9 +30,11 @@ static const struct sched_partition_plan *plan_of(const struct sched *s, const s
     return &s->partition_plans[partition - s->partitions];
 }
 
-static bool is_plain(const struct sched_partition_plan *plan)
+static uint8_t record_version(const struct sched_partition_plan *plan)
 {
-    return plan->state == JOB_PARTITION_UP && !plan->nodes.is_listed;
+    if (plan->groups.count)
+        return GROUPS_VERSION;
+    return plan->state == JOB_PARTITION_UP && !plan->nodes.is_listed ? RECORD_VERSION : PLAN_VERSION;
 }
 
 static struct node_set members_of(const struct sched *s, const struct job_partition_row *partition)
@@ -42,6 +50,11 @@ static struct node_set members_of(const struct sched *s, const struct job_partit
 struct node_set sched_partition_members(const struct sched *s, const char *name)
 {
     return members_of(s, partition_next(s, &name));
+}
+
+const struct job_partition_groups *sched_partition_groups(const struct sched *s, const char *name)
+{
+    return &plan_of(s, partition_next(s, &name))->groups;
 }
 
 struct node_set partition_nodes(const struct sched *s, const struct job_partition_row *partition)
@@ -81,21 +94,39 @@ static bool is_valid(const struct job_partition_row *row)
            !row->name[sched_name_span(row->name)] && row->account_count <= JOB_PARTITION_USERS;
 }
 
+static void put_groups(struct wire_writer *w, const struct job_partition_groups *groups)
+{
+    wire_put_u8(w, (uint8_t)groups->count);
+    for (uint32_t i = 0; i < groups->count; i++)
+        wire_put_u32(w, groups->ids[i]);
+}
+
+static bool get_groups(struct wire_reader *r, struct job_partition_groups *groups)
+{
+    groups->count = wire_get_u8(r);
+    for (uint32_t i = 0; i < groups->count && i < JOB_PARTITION_GROUPS; i++)
+        groups->ids[i] = wire_get_u32(r);
+    return groups->count && groups->count <= JOB_PARTITION_GROUPS;
+}
+
 static void store_partition(struct sched *s, const struct job_partition_row *row)
 {
     uint8_t value[PARTITION_BYTES];
     struct wire_writer w = wire_writer(value, sizeof value);
     const struct sched_partition_plan *plan = plan_of(s, row);
-    wire_put_u8(&w, is_plain(plan) ? RECORD_VERSION : PLAN_VERSION);
+    const uint8_t version = record_version(plan);
+    wire_put_u8(&w, version);
     wire_put_u64(&w, row->default_ms);
     wire_put_u64(&w, row->max_ms);
     wire_put_u8(&w, (uint8_t)row->is_default);
     wire_put_bytes(&w, row->name, sizeof row->name);
     wire_put_bytes(&w, row->require, sizeof row->require);
-    if (!is_plain(plan)) {
+    if (version >= PLAN_VERSION) {
         wire_put_u8(&w, (uint8_t)plan->state);
         node_list_put(&w, &plan->nodes);
     }
+    if (version >= GROUPS_VERSION)
+        put_groups(&w, &plan->groups);
     for (uint32_t i = 0; i < row->account_count; i++)
         wire_put_u16(&w, row->accounts[i]);
     store_policy(s, 'p', (uint64_t)(row - s->partitions) + 1, value, row->name[0] ? (uint32_t)w.used : 0);
@@ -121,8 +152,10 @@ bool partition_load(struct sched *s, uint64_t id, const void *value, uint32_t by
     row.is_default = wire_get_u8(&r);
     wire_get_bytes(&r, row.name, sizeof row.name);
     wire_get_bytes(&r, row.require, sizeof row.require);
-    struct sched_partition_plan plan = {.state = version == PLAN_VERSION ? wire_get_u8(&r) : JOB_PARTITION_UP};
-    if (version == PLAN_VERSION ? !node_list_get(&r, &plan.nodes) : version != RECORD_VERSION)
+    struct sched_partition_plan plan = {.state = version >= PLAN_VERSION ? wire_get_u8(&r) : JOB_PARTITION_UP};
+    if (version < RECORD_VERSION || version > GROUPS_VERSION ||
+        (version >= PLAN_VERSION && !node_list_get(&r, &plan.nodes)) ||
+        (version >= GROUPS_VERSION && !get_groups(&r, &plan.groups)))
         return false;
     while (wire_left(&r) >= sizeof row.accounts[0] && row.account_count < JOB_PARTITION_USERS)
         row.accounts[row.account_count++] = wire_get_u16(&r);
@@ -190,16 +223,33 @@ void sched_set_partition(struct sched *s, const struct job_partition_row *row, b
     set_partition(s, row, NULL, removes, refusal);
 }
 
-void sched_set_partition_plan(struct sched *s, const struct job_partition_plan *given, bool removes,
-                              char refusal[JOB_TEXT_MAX + 1])
+static void set_plan(struct sched *s, const struct job_partition_plan *given, const struct job_partition_groups *groups,
+                     bool removes, char refusal[JOB_TEXT_MAX + 1])
 {
-    struct sched_partition_plan plan = {.state = given->state};
+    struct sched_partition_plan plan = {.state = given->state, .groups = *groups};
     refusal[0] = 0;
     if (plan.state > JOB_PARTITION_INACTIVE)
         REFUSE(refusal, "its state is unknown");
+    else if (groups->count > JOB_PARTITION_GROUPS)
+        REFUSE(refusal, "a partition lists at most %u groups", JOB_PARTITION_GROUPS);
     else if (node_list_from_message(s, &given->nodes, &plan.nodes, refusal) &&
-             (is_plain(&plan) || level_allows_planning(s, refusal)))
+             (record_version(&plan) < PLAN_VERSION || level_allows_planning(s, refusal)) &&
+             (record_version(&plan) < GROUPS_VERSION || has_level(s, LEVEL_PARTITION_GROUPS, refusal)))
         set_partition(s, &given->row, &plan, removes, refusal);
+}
+
+/* The sender may not know of groups, and must not open the partition by accident. */
+void sched_set_partition_plan(struct sched *s, const struct job_partition_plan *given, bool removes,
+                              char refusal[JOB_TEXT_MAX + 1])
+{
+    const struct job_partition_row *slot = is_valid(&given->row) ? slot_for(s, given->row.name) : NULL;
+    set_plan(s, given, slot ? &plan_of(s, slot)->groups : &(struct job_partition_groups){0}, removes, refusal);
+}
+
+void sched_set_partition_groups(struct sched *s, const struct job_partition_plan *given,
+                                const struct job_partition_groups *groups, char refusal[JOB_TEXT_MAX + 1])
+{
+    set_plan(s, given, groups, false, refusal);
 }
 
 void partitions_forget_removed(struct sched *s)
@@ -250,12 +300,26 @@ static const struct job_partition_row *default_partition(const struct sched *s)
     return NULL;
 }
 
-static bool is_open_to(const struct job_partition_row *partition, uint32_t user)
+static bool is_open_to(const struct sched *s, const struct job_partition_row *partition, uint32_t user)
 {
+    const struct job_partition_groups *groups = &plan_of(s, partition)->groups;
     for (uint32_t i = 0; i < partition->account_count; i++)
         if (partition->accounts[i] == user)
             return true;
-    return !partition->account_count || user == OWNER_ADMIN;
+    for (uint32_t i = 0; i < groups->count && s->host.has_member; i++)
+        if (s->host.has_member(groups->ids[i], user))
+            return true;
+    return (!partition->account_count && !groups->count) || user == OWNER_ADMIN;
+}
+
+const struct job_partition_row *partition_closed_to(const struct sched *s, const char *names, uint32_t user)
+{
+    while (names) {
+        const struct job_partition_row *partition = partition_next(s, &names);
+        if (!is_open_to(s, partition, user))
+            return partition;
+    }
+    return NULL;
 }
 
 static bool apply_time_limits(const struct sched *s, const struct job_partition_row *partition, struct sched_spec *spec,
@@ -293,7 +357,7 @@ static bool partition_admits(const struct sched *s, const struct job_partition_r
                              struct sched_spec *spec, char refusal[JOB_TEXT_MAX + 1])
 {
     refusal[0] = 0;
-    if (!is_open_to(partition, cluster_user(spec->classes)))
+    if (!is_open_to(s, partition, cluster_user(spec->classes)))
         REFUSE(refusal, "the partition %s is not open to you; `job partitions` lists the others", partition->name);
     else if (plan_of(s, partition)->state & JOB_PARTITION_DRAIN && !is_among(s, joined, partition))
         REFUSE(refusal, "the partition %s accepts no new jobs; `job partitions` lists the others", partition->name);

@@ -331,6 +331,7 @@ err_t os_account_id(handle_t service, const char *name, uint32_t *user_out) { re
 void os_account_home(handle_t cluster, uint32_t user, const char *name, char home_out[ACCOUNT_HOME_BYTES]) { abort(); }
 handle_t shoal_cluster(void) { return HANDLE_NONE; }
 bool os_account_is_removed(handle_t cluster, uint32_t user) { return false; }
+bool os_group_has_member(handle_t cluster, uint32_t group, uint32_t user) { return false; }
 uint32_t os_account(void) { return 0; }
 err_t os_spawn_role(struct spawn *s, bool user) { return E_OK; }
 err_t os_spawn_service(uint64_t deadline, handle_t *service_out) { return E_OK; }

@@ -71,12 +71,14 @@ static void test_a_partition_names_all_its_members(void)
 {
     struct job_partition_plan plan = {.row.name = "far", .nodes = {true, 2, {2, 1000}}};
     struct node_set members;
+    struct job_partition_groups groups;
     char refusal[JOB_TEXT_MAX + 1];
     boot_all();
     const handle_t s = connect_as(ADMIN_CLASSES);
     CHECK(!scheduler_set_partition_plan(s, DEADLINE_NEVER, &plan, sizeof plan, false, refusal) && !refusal[0]);
-    CHECK(!scheduler_partition_members(s, DEADLINE_NEVER, 0, &plan, sizeof plan, NULL, &members, sizeof members, NULL));
-    CHECK(plan.row.nodes == 2 && node_set_count(&members) == 2 && node_set_has(&members, 1000));
+    CHECK(!scheduler_partition_members(s, DEADLINE_NEVER, 0, &plan, sizeof plan, NULL, &members, sizeof members, NULL,
+                                       &groups, sizeof groups, NULL));
+    CHECK(!groups.count && plan.row.nodes == 2 && node_set_count(&members) == 2 && node_set_has(&members, 1000));
 }
 
 static void test_foreground_programs_alternate_between_high_nodes(void)

@@ -1,4 +1,4 @@
-/* Licenses, maintenance windows, and the node lists and states of partitions. */
+/* Licenses, maintenance windows, and the node lists, states and groups of partitions. */
 #include "world.h"
 
 #include <sched/licenses.h>
@@ -245,6 +245,44 @@ static void test_nodes_and_states_of_a_partition(void)
     CHECK_STRING(world.refusal, "");
 }
 
+static uint32_t anns_group;
+
+static bool has_member(uint32_t group, uint32_t user)
+{
+    return group == anns_group && user == OWNER_ACCOUNT_FIRST;
+}
+
+static bool allow(const struct job_partition_groups *groups)
+{
+    const struct job_partition_plan row = {
+        .row = {.name = "p", .account_count = 1, .accounts = {OWNER_ACCOUNT_FIRST + 1}}};
+    sched_set_partition_groups(s, &row, groups, world.refusal);
+    return plan() && !world.refusal[0];
+}
+
+static void test_groups_of_a_partition(void)
+{
+    struct job_partition_groups groups = {.count = JOB_PARTITION_GROUPS};
+    groups.ids[JOB_PARTITION_GROUPS - 1] = anns_group = 2010000007;
+    begin();
+    s->host.has_member = has_member;
+    CHECK(!allow(&groups) && is_refused("upgrade finalize") && allow(&(struct job_partition_groups){0}));
+    s->level = TABLES_LEVEL_NOW;
+    CHECK(!allow(&(struct job_partition_groups){.count = JOB_PARTITION_GROUPS + 1}) && is_refused("at most 64 groups"));
+    CHECK(allow(&groups));
+    failover();
+    world.classes = (OWNER_ACCOUNT_FIRST + 2) << ACCOUNT_SHIFT;
+    CHECK(!submit("partition=p") && is_refused("not open to you"));
+    world.classes = (OWNER_ACCOUNT_FIRST + 1) << ACCOUNT_SHIFT;
+    CHECK(submit("partition=p") && partition(1, JOB_PARTITION_UP)); /* this drops the account, and keeps the groups */
+    failover();
+    CHECK(!submit("partition=p") && is_refused("not open to you"));
+    world.classes = ANN;
+    CHECK(submit("partition=p"));
+    anns_group++;
+    CHECK(!submit("partition=p") && is_refused("not open to you"));
+}
+
 static void test_a_new_node_does_not_inherit_the_plans_for_its_number(void)
 {
     begin();
@@ -291,6 +329,7 @@ int main(void)
     RUN(test_backfill_reserves_no_time_that_a_window_makes_useless);
     RUN(test_a_short_job_passes_many_that_wait_for_a_window);
     RUN(test_nodes_and_states_of_a_partition);
+    RUN(test_groups_of_a_partition);
     RUN(test_a_new_node_does_not_inherit_the_plans_for_its_number);
     RUN(test_limits_and_levels);
     return 0;

@@ -89,6 +89,17 @@ void scheduler_set_partition_plan(struct sched_job *unused)
     sched_set_partition_plan(s, &partition, false, world.refusal);
 }
 
+/* The group has no members, so the partition is closed to all but admins. */
+void scheduler_set_partition_groups(struct sched_job *unused)
+{
+    struct job_partition_plan partition;
+    const struct job_partition_groups groups = {.count = !draw(4), .ids = {1}};
+    if (!sched_partition_plan(s, draw(4), &partition))
+        return;
+    trace("    %s gets %u groups", partition.row.name, groups.count);
+    sched_set_partition_groups(s, &partition, &groups, world.refusal);
+}
+
 void plans_relax(void)
 {
     struct job_partition_plan partition;

@@ -133,6 +133,38 @@ def test_images_jobs_sftp_and_the_api_know_the_group(cluster, people, image):
     api_of(cluster, "carol")("PATCH", "/v1/files/data/home/carol?group=lab", expect=403)
 
 
+def test_a_partition_admits_the_members_of_its_groups(cluster, people):
+    alice, bob, carol = people
+    shell(cluster, "access group create ours alice bob; scontrol create PartitionName=ours Nodes=ALL AllowGroups=ours AllowAccounts=ALL")
+    assert "AllowGroups=ours AllowAccounts=ALL" in ok(carol("scontrol show partition ours"))
+    assert ok(carol("sinfo -ho '%R %g'")) == "ours ours\nall all\n"
+    held = int(ok(carol("sbatch --parsable -H --wrap true")))
+    for command in ("sbatch -p ours --wrap true", "srun -p ours true", "salloc -p ours true", "run --job --partition ours true",
+                    "run --service --partition ours true", f"scontrol update JobId={held} Partition=ours"):
+        assert b"not open to you" in carol(command).stderr, command
+    assert "not open to you" in str(api_of(cluster, "carol")("POST", "/v1/jobs", {"command": ["true"], "partition": "ours"}, expect=409))
+    ok(alice("srun -p ours true"))
+    assert bob("run --job --name failing --partition ours --wait false").returncode == 1
+    shell(cluster, "access group remove ours bob; job partition ours accounts=carol")
+    assert b"not open to you" in bob("srun -p ours true").stderr
+    assert b"no longer open" in bob("job retry failing").stderr
+    ok(carol(f"scancel {held}; srun -p ours true"))
+    assert shell(cluster, "job partitions").endswith(" carol,@ours\n")
+    [listed] = api_of(cluster, "bob")("GET", "/v1/partitions")
+    assert (listed["accounts"], listed["groups"]) == (["carol"], ["ours"])
+    for command, text in (("scontrol update PartitionName=ours AllowGroups=lab,nosuch", b"nosuch: no such account or group"),
+                          ("scontrol update PartitionName=ours AllowGroups=lab AllowAccounts=bob", b"differ"),
+                          ("job partition ours groups=bob", b"bob: no such group")):
+        assert text in cluster.ssh(1, command).stderr
+    assert b"only an admin" in bob("job partition ours groups=lab").stderr
+    gone = groups(cluster)["ours"]["id"]
+    shell(cluster, "access group delete ours; job partition ours accounts=none")
+    assert b"not open to you" in alice("srun -p ours true").stderr
+    assert ok(alice("sinfo -hp ours -o %g")) == f"{gone}\n"
+    for allowed, shown in ("bob,lab", "lab,bob"), ("ALL", "all"):
+        assert shell(cluster, f"scontrol update PartitionName=ours AllowGroups={allowed}; sinfo -hp ours -o %g") == f"{shown}\n"
+
+
 def test_a_groups_quota_binds_all_members(cluster, people):
     alice, bob, _ = people
     shell(cluster, "access group create small alice bob && fs quota small --bytes 1M")

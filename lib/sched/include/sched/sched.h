@@ -49,6 +49,7 @@ struct sched_host {
     /* Checkpoints have become overdue, or are no longer. Node 0: it concerns none. NULL: there are no events. */
     void (*checkpoint_event)(uint32_t node, const char *text);
     bool (*is_removed)(uint32_t classes);                       /* the account of a job's submitter. NULL: none is */
+    bool (*has_member)(uint32_t group, uint32_t user);          /* NULL: no group has any */
     void (*share_refused)(uint32_t user, const char *resource); /* NULL: there are no events */
     bool (*has_mail_relay)(void);                               /* NULL: there is no mail */
     int (*task_status)(const struct task_row *task);            /* for mail; see sched_outcome_of() */
@@ -206,6 +207,7 @@ struct sched_node_list {
 struct sched_partition_plan {
     struct sched_node_list nodes;
     uint32_t state; /* enum job_partition_state */
+    struct job_partition_groups groups;
 };
 
 /* See windows.c, and struct job_window_row. */
@@ -500,6 +502,8 @@ void sched_set_limits(struct sched *s, uint32_t user, uint32_t which, const uint
 /* As the operations of abi/idl/scheduler.msg with these names. */
 void sched_set_partition_plan(struct sched *s, const struct job_partition_plan *plan, bool removes,
                               char refusal_out[JOB_TEXT_MAX + 1]);
+void sched_set_partition_groups(struct sched *s, const struct job_partition_plan *plan,
+                                const struct job_partition_groups *groups, char refusal_out[JOB_TEXT_MAX + 1]);
 void sched_set_license(struct sched *s, const char *name, uint32_t count, bool removes,
                        char refusal_out[JOB_TEXT_MAX + 1]);
 void sched_set_window(struct sched *s, const struct job_window_row *row, bool removes,
@@ -561,7 +565,8 @@ uint32_t sched_waits(struct sched *s, uint64_t after, struct job_wait_row *rows_
 /* False: there are not so many. */
 bool sched_partition(const struct sched *s, uint32_t index, struct job_partition_row *row_out);
 bool sched_partition_plan(const struct sched *s, uint32_t index, struct job_partition_plan *plan_out);
-/* Of a partition that exists. */
+/* Both are for a partition that exists. */
+const struct job_partition_groups *sched_partition_groups(const struct sched *s, const char *name);
 struct node_set sched_partition_members(const struct sched *s, const char *name);
 bool sched_window(const struct sched *s, uint32_t index, struct job_window_row *row_out);
 /* Returns the number of rows. */

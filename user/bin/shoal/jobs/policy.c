@@ -45,7 +45,10 @@ static void partition_line(const struct control_partition *partition)
            row->require[0] ? row->require : "-");
     for (uint32_t i = 0; i < row->account_count; i++)
         printf("%s%s", i ? "," : "", control_owner_text(row->accounts[i], name));
-    fputs(row->account_count ? "" : "all", stdout);
+    for (uint32_t i = 0; i < partition->groups.count; i++)
+        printf("%s@%s", i || row->account_count ? "," : "",
+               control_group_text(control(), partition->groups.ids[i], name));
+    fputs(row->account_count || partition->groups.count ? "" : "all", stdout);
     if (plan->state != JOB_PARTITION_UP)
         printf(" (%s)", control_partition_state_text(plan->state));
     putchar('\n');

@@ -101,11 +101,13 @@ struct slurm_partition {
     uint64_t default_ms, max_ms;
     uint32_t state; /* enum job_partition_state */
     bool is_default;
-    bool is_defined; /* the scheduler has it */
+    const struct control_partition *defined; /* NULL: the scheduler does not have it */
 };
 
 /* The list ends with a NULL name. */
 const struct slurm_partition *slurm_partitions(void);
+/* Who may submit to it: its groups, and the private groups of its accounts. NULL: everybody. */
+const char *slurm_partition_groups(const struct slurm_partition *partition);
 const char *slurm_partition_of(const struct sched_spec *spec);
 /* Adds the partition of this name to the draft; NULL means the default. Returns its nodes. */
 struct node_set slurm_partition_choose(struct sched_draft *draft, const char *name);

@@ -5,6 +5,7 @@
 
 #include <control/cluster.h>
 #include <os/account.h>
+#include <os/account_groups.h>
 #include <sched/node_ranges.h>
 
 err_t policy_change_result(struct control *c, err_t err, const char *subject, const char *refusal)
@@ -79,6 +80,14 @@ const char *control_partition_state_text(uint32_t state)
     return state <= JOB_PARTITION_INACTIVE ? texts[state] : "unknown";
 }
 
+const char *control_group_text(struct control *c, uint32_t group, char text[CONTROL_TEXT_BYTES])
+{
+    _Static_assert(CONTROL_TEXT_BYTES > ACCOUNT_NAME_MAX, "a name fits");
+    if (os_group_name(c->cluster, group, text))
+        snprintf(text, CONTROL_TEXT_BYTES, "%u", group);
+    return text;
+}
+
 /* A scheduler of release 0.5 has only the row. */
 static err_t read_partition(struct control *c, uint32_t index, struct job_partition_plan *plan)
 {
@@ -90,11 +99,12 @@ static err_t read_partition(struct control *c, uint32_t index, struct job_partit
     return SCHEDULER_CALL(c, partition, index, &plan->row, sizeof plan->row, &bytes);
 }
 
-/* For a scheduler of release 0.6 or earlier, the mask has all members. */
+/* A scheduler of release 0.6 or earlier has no groups, and its mask has all members. */
 static err_t read_with_members(struct control *c, uint32_t index, struct control_partition *p)
 {
+    p->groups.count = 0;
     err_t err = SCHEDULER_CALL(c, partition_members, index, &p->plan, sizeof p->plan, NULL, &p->members,
-                               sizeof p->members, NULL);
+                               sizeof p->members, NULL, &p->groups, sizeof p->groups, NULL);
     if (err == E_BAD_SYSCALL && !(err = read_partition(c, index, &p->plan)))
         p->members = (struct node_set){{p->plan.row.nodes}};
     return err;
@@ -115,19 +125,19 @@ err_t control_partitions(struct control *c, struct control_partition **partition
     return policy_list_result(err);
 }
 
-static err_t find_partition(struct control *c, const char *name, struct job_partition_plan *plan, bool *exists_out)
+static err_t find_partition(struct control *c, const char *name, struct control_partition *p, bool *exists_out)
 {
-    struct job_partition_row *row = &plan->row;
+    struct job_partition_row *row = &p->plan.row;
     err_t err = E_OK;
     c->intent = JOB_INTENT_CHANGE;
     *exists_out = false;
     for (uint32_t i = 0; !err && !*exists_out; i++) {
-        err = read_partition(c, i, plan);
+        err = read_with_members(c, i, p);
         *exists_out = !err && strcmp(row->name, name) == 0;
     }
     if (err != E_NOT_FOUND)
         return err;
-    *plan = (struct job_partition_plan){0};
+    *p = (struct control_partition){0};
     if (!name[0] || name[sched_name_span(name)] || strlcpy(row->name, name, sizeof row->name) >= sizeof row->name)
         return control_fail(c, E_INVALID, "a partition's name has up to %u letters, digits, '.', '_' or '-'",
                             JOB_PARTITION_NAME_MAX);
@@ -152,6 +162,21 @@ static err_t read_accounts(struct control *c, const char *list, struct job_parti
     }
 }
 
+static err_t read_groups(struct control *c, const char *list, struct job_partition_groups *groups)
+{
+    char name[ACCOUNT_NAME_MAX + 2];
+    for (size_t length;; list += length + 1) {
+        length = strcspn(list, ",");
+        snprintf(name, sizeof name, "%.*s", (int)length, list);
+        if (groups->count == JOB_PARTITION_GROUPS)
+            return control_fail(c, E_INVALID, "a partition lists at most %u groups", JOB_PARTITION_GROUPS);
+        if (length > ACCOUNT_NAME_MAX || os_group_id(c->cluster, name, &groups->ids[groups->count++]))
+            return control_fail(c, E_INVALID, "%s: no such group; `access group list` lists them", name);
+        if (!list[length])
+            return E_OK;
+    }
+}
+
 static err_t read_state(struct control *c, const char *text, uint32_t *state_out)
 {
     for (*state_out = JOB_PARTITION_UP; *state_out <= JOB_PARTITION_INACTIVE; ++*state_out)
@@ -160,9 +185,9 @@ static err_t read_state(struct control *c, const char *text, uint32_t *state_out
     return control_fail(c, E_INVALID, "invalid state '%.70s': expected up, down, drain or inactive", text);
 }
 
-static err_t apply_to_partition(struct control *c, const struct control_setting *setting,
-                                struct job_partition_plan *plan)
+static err_t apply_to_partition(struct control *c, const struct control_setting *setting, struct control_partition *p)
 {
+    struct job_partition_plan *plan = &p->plan;
     struct job_partition_row *row = &plan->row;
     const bool clears = strcmp(setting->value, "none") == 0;
     struct sched_spec read = {0};
@@ -174,6 +199,10 @@ static err_t apply_to_partition(struct control *c, const struct control_setting 
     if (strcmp(setting->key, "accounts") == 0) {
         row->account_count = 0;
         return clears ? E_OK : read_accounts(c, setting->value, row);
+    }
+    if (strcmp(setting->key, "groups") == 0) {
+        p->groups.count = 0;
+        return clears ? E_OK : read_groups(c, setting->value, &p->groups);
     }
     if (strcmp(setting->key, "default") == 0) {
         err = read_as(c, "hold", setting, &read);
@@ -188,15 +217,15 @@ static err_t apply_to_partition(struct control *c, const struct control_setting 
         err = clears ? E_OK : read_as(c, "timeout", setting, &read);
         *(setting->key[0] == 't' ? &row->default_ms : &row->max_ms) = read.timeout_ms;
     } else {
-        err =
-            control_fail(c, E_INVALID,
-                         "unknown setting '%.40s': expected nodes, require, state, default, time, max-time or accounts",
-                         setting->key);
+        err = control_fail(
+            c, E_INVALID,
+            "unknown setting '%.40s': expected nodes, require, state, default, time, max-time, accounts or groups",
+            setting->key);
     }
     return err;
 }
 
-static err_t store_partition(struct control *c, const struct job_partition_plan *plan, bool removes)
+static err_t store_plan(struct control *c, const struct job_partition_plan *plan, bool removes)
 {
     char refusal[JOB_TEXT_MAX + 1] = "";
     err_t err = SCHEDULER_CALL(c, set_partition_plan, plan, sizeof *plan, removes, refusal);
@@ -205,27 +234,37 @@ static err_t store_partition(struct control *c, const struct job_partition_plan 
     return policy_change_result(c, err, plan->row.name, refusal);
 }
 
+static err_t store_partition(struct control *c, const struct control_partition *p)
+{
+    char refusal[JOB_TEXT_MAX + 1] = "";
+    const err_t err =
+        SCHEDULER_CALL(c, set_partition_groups, &p->plan, sizeof p->plan, &p->groups, sizeof p->groups, refusal);
+    if (err == E_BAD_SYSCALL && !p->groups.count)
+        return store_plan(c, &p->plan, false);
+    return policy_change_result(c, err, p->plan.row.name, refusal);
+}
+
 err_t control_partition_set(struct control *c, const char *name, const struct control_setting *settings)
 {
-    struct job_partition_plan plan;
+    struct control_partition partition;
     bool exists;
-    err_t err = find_partition(c, name, &plan, &exists);
+    err_t err = find_partition(c, name, &partition, &exists);
     for (; !err && settings->key; settings++)
-        err = apply_to_partition(c, settings, &plan);
-    return err ? err : store_partition(c, &plan, false);
+        err = apply_to_partition(c, settings, &partition);
+    return err ? err : store_partition(c, &partition);
 }
 
 err_t control_partition_remove(struct control *c, const char *name)
 {
-    struct job_partition_plan plan;
+    struct control_partition partition;
     bool exists;
-    const err_t err = find_partition(c, name, &plan, &exists);
+    const err_t err = find_partition(c, name, &partition, &exists);
     if (!err && !exists)
         return control_fail(c, E_NOT_FOUND, "%s: no such partition; `job partitions` lists them", name);
-    return err ? err : store_partition(c, &plan, true);
+    return err ? err : store_plan(c, &partition.plan, true);
 }
 
-static void partition_json(struct json *j, const struct control_partition *partition)
+static void partition_json(struct control *c, struct json *j, const struct control_partition *partition)
 {
     const struct job_partition_plan *plan = &partition->plan;
     const struct job_partition_row *row = &plan->row;
@@ -245,6 +284,10 @@ static void partition_json(struct json *j, const struct control_partition *parti
     for (uint32_t i = 0; i < row->account_count; i++)
         json_string(j, NULL, control_owner_text(row->accounts[i], text));
     json_end(j);
+    json_array(j, "groups");
+    for (uint32_t i = 0; i < partition->groups.count; i++)
+        json_string(j, NULL, control_group_text(c, partition->groups.ids[i], text));
+    json_end(j);
     json_end(j);
 }
 
@@ -256,7 +299,7 @@ err_t control_partitions_write(struct control *c, struct json *j)
     if (!err) {
         json_array(j, NULL);
         for (uint32_t i = 0; i < count; i++)
-            partition_json(j, &rows[i]);
+            partition_json(c, j, &rows[i]);
         json_end(j);
     }
     free(rows);

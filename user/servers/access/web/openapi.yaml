@@ -427,7 +427,8 @@ components:
         time_ms: {type: integer, description: The default time limit; 0 without one}
         max_time_ms: {type: integer}
         nodes: {type: array, items: {type: integer}}
-        accounts: {type: array, items: {type: string}, description: Empty if it is open to all}
+        accounts: {type: array, items: {type: string}, description: It is open to all if this and `groups` are empty}
+        groups: {type: array, items: {type: string}, description: Their members may submit too}
     License:
       type: object
       properties:

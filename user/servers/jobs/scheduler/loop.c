@@ -184,6 +184,7 @@ static void take_over(uint64_t *fence)
                                       .commit = tables_commit,
                                       .checkpoint_event = report_checkpoints,
                                       .is_removed = account_is_removed,
+                                      .has_member = group_has_member,
                                       .share_refused = os_share_refused};
     history_start();
     mail_start();

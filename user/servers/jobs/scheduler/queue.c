@@ -117,8 +117,12 @@ err_t handle_partition_members(struct request *r, const struct scheduler_partiti
         return err;
     const struct job_partition_plan *plan = answer.row;
     members = sched_partition_members(sched, plan->row.name);
-    *out = (struct scheduler_partition_members_out){
-        .row = plan, .row_length = answer.row_length, .members = &members, .members_length = sizeof members};
+    *out = (struct scheduler_partition_members_out){.row = plan,
+                                                    .row_length = answer.row_length,
+                                                    .members = &members,
+                                                    .members_length = sizeof members,
+                                                    .groups = sched_partition_groups(sched, plan->row.name),
+                                                    .groups_length = sizeof(struct job_partition_groups)};
     return E_OK;
 }
 
@@ -130,6 +134,21 @@ err_t handle_set_partition_plan(struct request *r, const struct scheduler_set_pa
     if (err)
         return err;
     sched_set_partition_plan(sched, memcpy(&row, in->row, sizeof row), in->removes, refusal);
+    ANSWER_REFUSAL(out, refusal);
+    return change_end();
+}
+
+err_t handle_set_partition_groups(struct request *r, const struct scheduler_set_partition_groups_in *in,
+                                  struct scheduler_set_partition_groups_out *out)
+{
+    static struct job_partition_plan row;
+    struct job_partition_groups groups;
+    const bool is_whole = in->row_length == sizeof row && in->groups_length == sizeof groups;
+    const err_t err = is_whole ? begin_as_admin(r) : E_BAD_MESSAGE;
+    if (err)
+        return err;
+    sched_set_partition_groups(sched, memcpy(&row, in->row, sizeof row), memcpy(&groups, in->groups, sizeof groups),
+                               refusal);
     ANSWER_REFUSAL(out, refusal);
     return change_end();
 }

@@ -2,6 +2,7 @@
 #include "scheduler.h"
 
 #include <os/account.h>
+#include <os/account_groups.h>
 #include <os/capture.h>
 
 #define ROWS_OF(type) (SCHEDULER_LIST_ROWS_MAX / sizeof(type))
@@ -20,6 +21,11 @@ static union {
 bool account_is_removed(uint32_t classes)
 {
     return os_account_is_removed(job_server.cluster, cluster_account(classes));
+}
+
+bool group_has_member(uint32_t group, uint32_t user)
+{
+    return os_group_has_member(job_server.cluster, group, user);
 }
 
 static err_t handle_submit(struct request *r, const struct scheduler_submit_in *in, struct scheduler_submit_out *out)
@@ -403,6 +409,7 @@ const struct scheduler_server scheduler_handlers = {
     .partition_plan = handle_partition_plan,
     .partition_members = handle_partition_members,
     .set_partition_plan = handle_set_partition_plan,
+    .set_partition_groups = handle_set_partition_groups,
     .licenses = handle_licenses,
     .set_license = handle_set_license,
     .window = handle_window,

@@ -77,6 +77,7 @@ void news_end_change(void);
 
 /* requests.c */
 bool account_is_removed(uint32_t classes);
+bool group_has_member(uint32_t group, uint32_t user);
 /* Begins a change of a job, unless it returns an error. */
 err_t job_to_change(const struct request *r, uint64_t id, struct sched_job **job_out);
 
@@ -102,6 +103,8 @@ err_t handle_partition_members(struct request *r, const struct scheduler_partiti
                                struct scheduler_partition_members_out *out);
 err_t handle_set_partition_plan(struct request *r, const struct scheduler_set_partition_plan_in *in,
                                 struct scheduler_set_partition_plan_out *out);
+err_t handle_set_partition_groups(struct request *r, const struct scheduler_set_partition_groups_in *in,
+                                  struct scheduler_set_partition_groups_out *out);
 err_t handle_licenses(struct request *r, const struct scheduler_licenses_in *in, struct scheduler_licenses_out *out);
 err_t handle_set_license(struct request *r, const struct scheduler_set_license_in *in,
                          struct scheduler_set_license_out *out);

@@ -2,6 +2,9 @@
  * `job window`. */
 #include "planning.h"
 
+#include <os/account.h>
+#include <os/account_groups.h>
+
 #include "changes.h"
 
 #define SETTINGS_MAX 32u
@@ -95,19 +98,45 @@ static const char *date_value(struct assignment a)
     return text_of("@%lld", (long long)date);
 }
 
-static const char *accounts_value(const char *given)
-{
-    const char *list = NULL;
-    for (char **name = split_list(given, ","); *name; name++) {
-        const char *own = strcmp(*name, "root") == 0 ? "admin" : *name;
-        list = list ? text_of("%s,%s", list, own) : own;
-    }
-    return list && strcasecmp(list, "ALL") != 0 ? list : "none";
-}
-
 /* ---- partitions ---- */
 
-static void add_to_partition(struct assignment a, struct node_set *nodes)
+static bool means_everybody(const char *list)
+{
+    return !list[0] || strcasecmp(list, "ALL") == 0;
+}
+
+/* AllowGroups and AllowAccounts set the same list. In Slurm a job must pass both, so ALL yields to the other. */
+static const char *combine_allowed(const char *before, const char *given)
+{
+    if (!before || means_everybody(before))
+        return given;
+    if (!means_everybody(given) && strcmp(before, given) != 0)
+        slurm_die("AllowGroups and AllowAccounts differ; give one of them, which can name both groups and accounts");
+    return before;
+}
+
+static void append_name(const char **list, const char *name)
+{
+    *list = *list ? text_of("%s,%s", *list, name) : name;
+}
+
+static void add_allowed(const char *list)
+{
+    const char *accounts = NULL, *groups = NULL;
+    for (char **name = split_list(means_everybody(list) ? "" : list, ","); *name; name++) {
+        uint32_t id;
+        if (list_has("root,admin,user,none", *name) || os_account_id(control()->cluster, *name, &id) == E_OK)
+            append_name(&accounts, strcmp(*name, "root") == 0 ? "admin" : *name);
+        else if (os_group_id(control()->cluster, *name, &id) == E_OK)
+            append_name(&groups, *name);
+        else
+            slurm_die("%s: no such account or group; `access list` and `access group list` list them", *name);
+    }
+    add_setting("accounts", accounts ? accounts : "none");
+    add_setting("groups", groups ? groups : "none");
+}
+
+static void add_to_partition(struct assignment a, struct node_set *nodes, const char **allowed)
 {
     if (means(a.key, "Nodes", 4)) {
         add_setting("require", "none");
@@ -121,7 +150,7 @@ static void add_to_partition(struct assignment a, struct node_set *nodes)
     } else if (means(a.key, "State", 2)) {
         add_setting("state", in_lower_case(a.value));
     } else if (means(a.key, "AllowGroups", 6) || means(a.key, "AllowAccounts", 6)) {
-        add_setting("accounts", accounts_value(a.value));
+        *allowed = combine_allowed(*allowed, a.value);
     } else {
         slurm_die("%s is not supported for a partition; see `help scontrol`", a.key);
     }
@@ -132,16 +161,19 @@ static void set_partition(bool creates, const char *name, char **words)
     const struct slurm_partition *old = slurm_partitions();
     while (old->name && strcmp(old->name, name) != 0)
         old++;
-    if (creates ? old->is_defined : !old->name)
+    if (creates ? old->defined != NULL : !old->name)
         slurm_die("the partition %s %s", name, creates ? "already exists" : "does not exist");
-    const bool is_implicit = old->name && !old->is_defined;
+    const bool is_implicit = old->name && !old->defined;
     struct node_set nodes = old->nodes;
+    const char *allowed = NULL;
     if (is_implicit)
         add_setting("default", "yes");
     else if (creates)
         add_setting("nodes", "");
     for (; *words; words++)
-        add_to_partition(assignment_of(*words), &nodes);
+        add_to_partition(assignment_of(*words), &nodes, &allowed);
+    if (allowed)
+        add_allowed(allowed);
     slurm_check(control_partition_set(control(), name, settings));
     if (is_implicit)
         fail("warning: the partition %s was not defined until now, so its settings apply only to new jobs", name);

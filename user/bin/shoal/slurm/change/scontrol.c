@@ -201,6 +201,10 @@ static void show_partition(const struct slurm_partition *partition)
     }
     printf("PartitionName=%s", partition->name);
     next_line();
+    const char *groups = slurm_partition_groups(partition);
+    printf("AllowGroups=%s AllowAccounts=%s AllowQos=ALL", groups ? groups : "ALL",
+           groups && !partition->defined->groups.count ? groups : "ALL");
+    next_line();
     printf("Default=%s DefaultTime=%s MaxNodes=UNLIMITED MaxTime=%s", partition->is_default ? "YES" : "NO",
            partition->default_ms ? slurm_duration(partition->default_ms / 1000, true) : "NONE",
            partition->max_ms ? slurm_duration(partition->max_ms / 1000, true) : "UNLIMITED");

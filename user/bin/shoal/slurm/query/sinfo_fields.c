@@ -55,7 +55,7 @@ const struct slurm_field sinfo_fields[] = {
     {'E', "Reason", "REASON", NULL},
     {'f', "Features", "AVAIL_FEATURES", NULL},
     {'F', "NodeAIOT", "NODES(A/I/O/T)", NULL},
-    {'g', "Groups", "GROUPS", "all"},
+    {'g', "Groups", "GROUPS", NULL},
     {'G', "Gres", "GRES", "(null)"},
     {'h', "OverSubscribe", "OVERSUBSCRIBE", "NO"},
     {'H', "TimeStamp", "TIMESTAMP", "Unknown"},
@@ -150,6 +150,10 @@ static const char *value_of(char letter, const struct slurm_partition *partition
         if (!node->up)
             return "Not responding";
         return node->drained ? "drained" : "none";
+    case 'g': {
+        const char *groups = slurm_partition_groups(partition);
+        return groups ? groups : "all";
+    }
     case 'l':
         return partition->max_ms ? slurm_duration(partition->max_ms / 1000, false) : "infinite";
     case 'L':

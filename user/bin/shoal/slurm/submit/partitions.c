@@ -26,10 +26,24 @@ const struct slurm_partition *slurm_partitions(void)
                                            .max_ms = rows[i].plan.row.max_ms,
                                            .is_default = rows[i].plan.row.is_default,
                                            .state = rows[i].plan.state,
-                                           .is_defined = true};
+                                           .defined = &rows[i]};
     if (!find(list, NULL) && !find(list, ALL_NODES))
         list[count] = (struct slurm_partition){.name = ALL_NODES, .nodes = *slurm_nodes(), .is_default = true};
     return list;
+}
+
+const char *slurm_partition_groups(const struct slurm_partition *partition)
+{
+    const struct control_partition *p = partition->defined;
+    char name[CONTROL_TEXT_BYTES];
+    if (!p || (!p->groups.count && !p->plan.row.account_count))
+        return NULL;
+    FILE *out = collect_begin();
+    for (uint32_t i = 0; i < p->groups.count; i++)
+        fprintf(out, ",%s", control_group_text(control(), p->groups.ids[i], name));
+    for (uint32_t i = 0; i < p->plan.row.account_count; i++)
+        fprintf(out, ",%s", slurm_user_name(p->plan.row.accounts[i]));
+    return collect_end(out) + 1;
 }
 
 const char *slurm_partition_of(const struct sched_spec *spec)
@@ -60,7 +74,7 @@ static const char *existing(char **list, struct node_set *nodes_out)
             continue;
         }
         names = names ? text_of("%s,%s", names, *list) : *list;
-        has_all |= !partition->is_defined;
+        has_all |= !partition->defined;
         node_set_unite(nodes_out, &partition->nodes);
     }
     return has_all ? NULL : names;

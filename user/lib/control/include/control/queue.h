@@ -51,12 +51,16 @@ struct control_setting {
 struct control_partition {
     struct job_partition_plan plan;
     struct node_set members; /* in place of the mask in `plan.row` */
+    struct job_partition_groups groups;
 };
 
 /* The caller frees *partitions_out. */
 err_t control_partitions(struct control *c, struct control_partition **partitions_out, uint32_t *count_out);
 const char *control_partition_state_text(uint32_t state);
-/* Adds or changes one. The keys are nodes, require, state, default, time, max-time and accounts; `none` clears one. */
+/* The name, or the id of a group that has been deleted. */
+const char *control_group_text(struct control *c, uint32_t group, char text[CONTROL_TEXT_BYTES]);
+/* Adds or changes one. The keys are nodes, require, state, default, time, max-time, accounts and groups; `none` clears
+ * one. */
 err_t control_partition_set(struct control *c, const char *name, const struct control_setting *settings);
 err_t control_partition_remove(struct control *c, const char *name);
 err_t control_partitions_write(struct control *c, struct json *j);
