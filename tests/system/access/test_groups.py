@@ -5,6 +5,7 @@ import re
 import shlex
 import shutil
 import subprocess
+import zipfile
 
 import pytest
 
@@ -133,16 +134,45 @@ def test_images_jobs_sftp_and_the_api_know_the_group(cluster, people, image):
     api_of(cluster, "carol")("PATCH", "/v1/files/data/home/carol?group=lab", expect=403)
 
 
+def test_every_creator_keeps_the_group_and_the_bit(cluster, people, tmp_path):
+    """The modes are those that GNU's programs leave on Linux."""
+    alice, top = people[0], f"{LAB}/made"
+    with zipfile.ZipFile(tmp_path / "a.zip", "w") as archive:
+        archive.mkdir("d", 0o755)
+        archive.writestr("d/f", "")
+    ok(run(*alice.ssh, "cat >a.zip", stdin=(tmp_path / "a.zip").read_bytes()))
+    ok(alice(f"umask 22; mkdir -p src/ro {top} && touch src/ro/f && mkfifo src/p && ln -s ../x src/l && "
+             "chmod 555 src/ro && tar cf a.tar src"))
+    ok(alice(f"""set -e; umask 22; cd {top}; tar xf ~/a.tar; tar czf a.tgz src; cp -r ~/src copy; cp ~/a.tar .
+                 gzip a.tar; unzip -q ~/a.zip
+                 mkdir -m 750 m; mkdir -pm 700 q/r; install -D ~/a.zip i/f; mkdir -m 00750 exact; mkdir p; tar xpf ~/a.tar -C p
+                 sbatch -QW -o batch --wrap 'srun -o step true'; srun -N2 -o 'rank%t' true; trace -o trace true
+                 ulimit -c unlimited; sh -c 'kill -ABRT $$' || mv core.* core"""))
+    ok(sftp(alice, f"mkdir {top}/sftp\nput -p {tmp_path}/a.zip {top}/sftp"))
+    api = api_of(cluster, "alice")
+    api("PUT", f"/v1/files{top}/api", b"x", expect=201)
+    shell(cluster, f"backup {top}/backup")
+    rows = [line.split() for line in shell(cluster, f"cd {top}; find * | xargs stat -c '%n %G %A %a'").splitlines()]
+    assert {"core", "batch", "step", "rank1", "sftp/a.zip", "src/l", "copy/ro/f"} - {name for name, *_ in rows} == set()
+    assert [name for name, group, *_ in rows if group != "lab"] == []
+    assert {name: mode for name, _, kind, mode in rows if kind[0] == "d"} == {
+        "src": "2755", "src/ro": "2555", "copy": "2755", "copy/ro": "2555", "d": "2755", "m": "2750", "q": "2755", "q/r": "2700",
+        "i": "2755", "sftp": "2755", "exact": "750", "p": "2755", "p/src": "755", "p/src/ro": "555"}
+    shell(cluster, f"rm -r {top}")
+
+
 def test_a_partition_admits_the_members_of_its_groups(cluster, people):
     alice, bob, carol = people
-    shell(cluster, "access group create ours alice bob; scontrol create PartitionName=ours Nodes=ALL AllowGroups=ours AllowAccounts=ALL")
+    shell(cluster, "access group create ours alice bob")
+    shell(cluster, "scontrol create PartitionName=ours Nodes=ALL AllowGroups=ours AllowAccounts=ALL")
     assert "AllowGroups=ours AllowAccounts=ALL" in ok(carol("scontrol show partition ours"))
     assert ok(carol("sinfo -ho '%R %g'")) == "ours ours\nall all\n"
     held = int(ok(carol("sbatch --parsable -H --wrap true")))
     for command in ("sbatch -p ours --wrap true", "srun -p ours true", "salloc -p ours true", "run --job --partition ours true",
-                    "run --service --partition ours true", f"scontrol update JobId={held} Partition=ours"):
+                    "run --job --restart always --partition ours true", f"scontrol update JobId={held} Partition=ours"):
         assert b"not open to you" in carol(command).stderr, command
-    assert "not open to you" in str(api_of(cluster, "carol")("POST", "/v1/jobs", {"command": ["true"], "partition": "ours"}, expect=409))
+    answer = api_of(cluster, "carol")("POST", "/v1/jobs", {"command": ["true"], "partition": "ours"}, expect=409)
+    assert "not open to you" in str(answer)
     ok(alice("srun -p ours true"))
     assert bob("run --job --name failing --partition ours --wait false").returncode == 1
     shell(cluster, "access group remove ours bob; job partition ours accounts=carol")
@@ -163,6 +193,7 @@ def test_a_partition_admits_the_members_of_its_groups(cluster, people):
     assert ok(alice("sinfo -hp ours -o %g")) == f"{gone}\n"
     for allowed, shown in ("bob,lab", "lab,bob"), ("ALL", "all"):
         assert shell(cluster, f"scontrol update PartitionName=ours AllowGroups={allowed}; sinfo -hp ours -o %g") == f"{shown}\n"
+    shell(cluster, "scontrol delete PartitionName=ours")
 
 
 def test_a_groups_quota_binds_all_members(cluster, people):

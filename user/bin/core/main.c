@@ -9,6 +9,7 @@
 #include <string.h>
 #include <sys/param.h>
 #include <sys/resource.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "core.h"
@@ -107,12 +108,15 @@ static void enter_directory(void)
 /* An old file is replaced, so that neither its mode nor a link decides who reads the memory. */
 static int create(void)
 {
+    struct stat here;
+    const bool inherits_group = stat(".", &here) == 0 && here.st_mode & S_ISGID;
     (void)unlink(name);
     const int fd = open(name, O_WRONLY | O_CREAT | O_EXCL, 0600);
     if (fd < 0)
         fail(strerror(errno));
     is_created = true;
-    (void)fchown(fd, geteuid(), getegid()); /* without the admin role it stays the role's, as all its files do */
+    /* Without the admin role it stays the role's, as all its files do. */
+    (void)fchown(fd, geteuid(), inherits_group ? (gid_t)-1 : getegid());
     return fd;
 }
 

@@ -168,8 +168,12 @@ void extract_finish(void)
         qsort(directories.at, directories.count, sizeof *directories.at, compare_directories);
     for (size_t i = 0; i < directories.count; i++) {
         const struct late_step *step = &directories.at[i];
-        if (stat(step->path, &status) == 0 && is_about(step, &status))
-            set_attributes(step->path, &step->attributes);
+        struct attributes a = step->attributes;
+        if (stat(step->path, &status) != 0 || !is_about(step, &status))
+            continue;
+        if (!sets_modes) /* it keeps a bit that it has inherited */
+            a.mode |= status.st_mode & S_ISGID;
+        set_attributes(step->path, &a);
     }
     directories.count = 0;
 }
