@@ -21,7 +21,7 @@ def with_profile(root):
 
 @pytest.fixture(scope="module")
 def cluster():
-    image = debian_image((*SHELL, "openssh-client"), with_profile)
+    image = debian_image((*SHELL, "openssh-client", "tmux"), with_profile)
     with booted("test_sessions", 2) as started:
         add_image(started, "login", image)
         shell(started, "image default --all login")
@@ -152,6 +152,37 @@ def test_rc_runs_in_the_image_with_the_sessions_variables(cluster, agent, tmp_pa
     assert "rc .\r\n" in ok(run(*frank.ssh, "-tt", stdin=b"exit\n"))
     assert ok(frank("image login login 'echo inner'")) == "rc .\ninner\n"
     assert ok(run(*frank.ssh, "-lfrank+rescue", "echo command")) == "command\n"
+
+
+def test_tmux_in_a_job_leaves_the_logins_reachable(alice):
+    def sessions(command):
+        return ok(alice(f"export LANG=C.UTF-8; {command}")).split()
+
+    sessions("tmux new -d -s work sleep 999")
+    inside = "export TMUX=$(tmux display -p '#{socket_path},#{pid},0');"
+    for login in inside, "":
+        assert sessions(f"{login} srun -w node2 sh -c 'tmux new -d -s far && tmux ls -F \\#S && tmux kill-server'") == ["far"]
+    assert sessions("on 2 sh -c 'tmux new -d && tmux kill-server'; tmux ls -F '#S'") == ["work"]
+    shared = "TMUX_TMPDIR=/shoal/tmp tmux"
+    sessions(f"{shared} new -d -s outside sleep 999")
+    assert b"No route to host" in alice(f"srun -w node2 env LANG=C.UTF-8 {shared} new -d").stderr
+    assert sessions(f"{shared} ls -F '#S' && {shared} kill-server && tmux kill-server") == ["outside"]
+
+
+def test_a_job_inherits_only_the_sockets_that_it_can_use(alice, agent):
+    show = "printenv SSH_AUTH_SOCK SLURM_SUBMIT_SOCKETS | wc -l"
+    script = f"""srun -w node1 ssh-add -l | grep -c forwarded
+                 srun -w node2 sh -c '{show}'; salloc -Q -w node2 srun sh -c '{show}'
+                 sbatch -QW -w node2 -o seen --wrap '{show}'; cat seen
+                 srun -w node2 --export=ALL,SSH_AUTH_SOCK sh -c '{show}'"""
+    assert ok(run(*alice.ssh, "-A", f"-oIdentityAgent={agent}", script)).split() == ["1", "0", "0", "0", "1"]
+
+
+def test_a_job_gets_a_temporary_directory_that_exists(alice):
+    script = "mkdir /tmp/mine; export TMPDIR=/tmp/mine; srun -w node2 mktemp; sbatch -QW -o seen --wrap mktemp; cat seen"
+    assert re.fullmatch(r"(/tmp/mine/tmp\.\w+\n){2}", ok(alice(script)))
+    done = alice("TMPDIR=/no/such srun printenv TMPDIR")
+    assert done.stdout == b"/tmp\n" and b"/no/such cannot be created" in done.stderr
 
 
 def test_account_replaces_its_own_key(cluster, alice, tmp_path_factory):

@@ -81,8 +81,9 @@ int login_command(const char *name, char *command, bool runs_rc)
     const char *const *shell = shells;
     while (shell + 1 < shells + sizeof shells / sizeof *shells && access(*shell, X_OK) != 0)
         shell++;
-    /* There a login finds the sockets of tmux from any image, and after a reset. */
-    if (setenv("SHELL", *shell, 1) != 0 || setenv("TMUX_TMPDIR", MOUNT_OUTSIDE "/tmp", 0) != 0)
+    /* There a login finds the sockets of tmux from any image, and after a reset. Unlike the /tmp outside, the path
+     * means each node's own directory to a step, whose tmux would otherwise replace the login's socket. */
+    if (setenv("SHELL", *shell, 1) != 0 || setenv("TMUX_TMPDIR", MOUNT_SHARED_MEMORY, 0) != 0)
         err(STATUS_CANNOT_RUN, "environment");
     if (runs_rc)
         login_rc_run(access("/bin/sh", X_OK) == 0 ? "/bin/sh" : *shell);

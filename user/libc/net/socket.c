@@ -174,7 +174,7 @@ int connect(int fd, const struct sockaddr *address, socklen_t length)
     struct open_file *file = socket_of(fd);
     if (!file)
         return -1;
-    int error = socket_destination(address, length, &to);
+    int error = socket_destination(file, address, length, &to);
     if (error)
         return socket_finish(file, error);
     if (to.family == SOCKET_UNIX)

@@ -104,7 +104,15 @@ int socket_create_path(struct open_file *file, const struct socket_address *addr
     return err == E_EXISTS ? EADDRINUSE : libc_errno(err);
 }
 
-int socket_destination(const struct sockaddr *address, socklen_t length, struct socket_address *address_out)
+static bool is_remote(handle_t handle)
+{
+    struct handle_info info;
+    return os_handle_info(handle, &info) == E_OK && info.remote;
+}
+
+/* Programs remove a socket that gives ECONNREFUSED, so one that is open on another node must give another error. */
+int socket_destination(const struct open_file *file, const struct sockaddr *address, socklen_t length,
+                       struct socket_address *address_out)
 {
     struct opening reference = {.flags = OPEN_READ | OPEN_NO_WAIT};
     int error = socket_address_import(address, length, address_out);
@@ -116,6 +124,9 @@ int socket_destination(const struct sockaddr *address, socklen_t length, struct 
     if (err != E_OK)
         return err == E_NO_DEVICE || err == E_GONE || err == E_NODE_BOUND ? ECONNREFUSED : libc_errno(err);
     err = socket_token(reference.handle, DEADLINE_NEVER, &address_out->token);
+    const bool is_elsewhere = is_remote(reference.handle) && !is_remote(file->handle);
     os_handle_close(reference.handle);
-    return err == E_OK ? 0 : ECONNREFUSED;
+    if (err != E_OK)
+        return ECONNREFUSED;
+    return is_elsewhere ? EHOSTUNREACH : 0;
 }

@@ -207,7 +207,7 @@ static ssize_t send_message(struct open_file *file, const struct msghdr *message
     struct transfer t = {.file = file, .message = message, .sign_flag = SOCKET_MAY_SIGN};
     int error = begin(&t, flags, SEND_FLAGS);
     if (!error && message->msg_name && message->msg_namelen)
-        error = socket_destination(message->msg_name, message->msg_namelen, &t.address);
+        error = socket_destination(file, message->msg_name, message->msg_namelen, &t.address);
     if (!error && message->msg_controllen)
         error = socket_details_import(file, message, &t.address);
     if (!error && message->msg_controllen)

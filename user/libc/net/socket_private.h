@@ -17,7 +17,8 @@ uint32_t socket_wait_flags(const struct open_file *file);
 
 /* These three return 0 or an errno value. */
 int socket_address_import(const struct sockaddr *address, socklen_t length, struct socket_address *address_out);
-int socket_destination(const struct sockaddr *address, socklen_t length, struct socket_address *address_out);
+int socket_destination(const struct open_file *file, const struct sockaddr *address, socklen_t length,
+                       struct socket_address *address_out);
 int socket_create_path(struct open_file *file, const struct socket_address *address);
 void socket_address_export(const struct socket_address *address, struct sockaddr *to, socklen_t *length);
 

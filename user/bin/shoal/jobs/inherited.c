@@ -1,10 +1,14 @@
 #include "inherited.h"
 
+#include <errno.h>
+#include <sched/container.h>
 #include <sys/resource.h>
+#include <unistd.h>
 
 #include "../slurm/slurm.h"
 
 #define LIMIT_PREFIX       "SLURM_RLIMIT_"
+#define SOCKETS_VARIABLE   "SLURM_SUBMIT_SOCKETS"   /* names, each followed by a comma */
 #define ARGUMENTS_VARIABLE "SLURM_STORED_ARGUMENTS" /* LENGTH:TEXT for each */
 
 /* ---- the umask ---- */
@@ -79,6 +83,47 @@ void inherited_apply_limits(void)
             fail("warning: the submitter's %s limit is above the hard limit here", limit->name);
         unsetenv(variable);
     }
+}
+
+/* ---- sockets ---- */
+
+/* The path may be the first of several fields, as in TMUX. */
+static const char *path_in(const char *value)
+{
+    return brief_text("%.*s", (int)strcspn(value, ","), value);
+}
+
+static bool names_local_socket(const char *value)
+{
+    struct stat status;
+    return value[0] == '/' && !sched_path_is_shared(value) && lstat(path_in(value), &status) == 0 &&
+           S_ISSOCK(status.st_mode);
+}
+
+void inherited_store_sockets(bool (*is_kept)(const char *name))
+{
+    const char *names = "";
+    for (char **variable = environ; *variable; variable++) {
+        const size_t length = strcspn(*variable, "=,");
+        if ((*variable)[length] != '=' || !names_local_socket(*variable + length + 1))
+            continue;
+        const char *name = text_of("%.*s", (int)length, *variable);
+        if (!is_kept(name))
+            names = text_of("%s%s,", names, name);
+    }
+    if (names[0])
+        set_variable(SOCKETS_VARIABLE, "%s", names);
+}
+
+void inherited_drop_sockets(void)
+{
+    const char *names = getenv(SOCKETS_VARIABLE);
+    for (char **name = names ? split_list(names, ",") : NULL; name && *name; name++) {
+        const char *path = path_in(getenv(*name) ? getenv(*name) : ""), *slash = strrchr(path, '/');
+        if (slash && access(brief_text("%.*s/", (int)(slash - path), path), F_OK) != 0 && errno == ENOENT)
+            unsetenv(*name);
+    }
+    unsetenv(SOCKETS_VARIABLE);
 }
 
 /* ---- arguments ---- */

@@ -1,4 +1,5 @@
-/* A submitter's umask, soft limits and long argument list. They travel to task-start in variables, which it removes. */
+/* A submitter's umask, soft limits, sockets and long argument list. They travel to task-start in variables, which it
+ * removes. */
 #pragma once
 
 #include <jobs/umask.h>
@@ -15,6 +16,8 @@ bool inherited_read_umask(const char *text, mode_t *mask_out);
 bool inherited_add_umask(struct sched_draft *draft, mode_t mask);
 /* `name` is one such as STACK; NULL means all. False: there is no such limit. */
 bool inherited_store_limit(const char *name);
+/* Notes the variables that name a Unix socket of this node, except those for which `is_kept` is true. */
+void inherited_store_sockets(bool (*is_kept)(const char *name));
 /* Needs LEVEL_LONG_ARGUMENTS. */
 void inherited_store_arguments(char *const *arguments);
 
@@ -22,5 +25,7 @@ void inherited_store_arguments(char *const *arguments);
 
 void inherited_apply_umask(void);
 void inherited_apply_limits(void);
+/* Removes each noted variable whose socket can be neither reached nor created here, since its directory is missing. */
+void inherited_drop_sockets(void);
 /* `words`, followed by the stored arguments. */
 char **inherited_arguments(char **words);

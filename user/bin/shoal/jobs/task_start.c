@@ -124,6 +124,18 @@ static bool load_variables(const struct start *s)
     return is_loaded;
 }
 
+/* As in Slurm. The submitter's directory may exist only on its node, or in its environment there. */
+static void provide_temporary_directory(void)
+{
+    struct stat status;
+    const char *path = getenv("TMPDIR");
+    if (!path || path[0] != '/' || strcmp(path, "/tmp") == 0 || stat(path, &status) == 0 || mkdir(path, 0700) == 0 ||
+        errno == EEXIST)
+        return;
+    fail("warning: TMPDIR is /tmp, since %s cannot be created: %s", path, strerror(errno));
+    set_variable("TMPDIR", "/tmp");
+}
+
 /* ---- streams ---- */
 
 static struct pattern_values values_of_task(const struct start *s)
@@ -311,5 +323,8 @@ int task_start_run(int argc, char **argv)
         slurm_set_batch_variables(&values, allocation);
     if (s.is_slurm && s.partition) /* an update may have changed it */
         set_variable("SLURM_JOB_PARTITION", "%s", slurm_partition_on(s.partition, slurm_own_node()));
+    inherited_drop_sockets();
+    if (s.is_slurm || s.is_step)
+        provide_temporary_directory();
     return become(&s, s.is_slurm ? inherited_arguments(parsed.operands) : parsed.operands);
 }

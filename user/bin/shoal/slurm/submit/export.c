@@ -153,6 +153,8 @@ void request_export(void)
         add_variables(open_export_file(inheritance.file), inheritance.file, true);
     if (login)
         add_variables(login, "the login shell's variables", false);
+    if (!getenv("SHOAL_JOB")) /* a job's steps get all its variables */
+        inherited_store_sockets(export_names);
     export_umask();
     export_limits();
 }
