@@ -324,6 +324,7 @@ err_t scratch_area(CALL, uint64_t limit_bytes, uint64_t reserved_bytes, bool is_
 err_t names_sponsor(CALL, uint64_t share, const char *path) { return E_OK; }
 err_t names_usage(CALL, const char *path, uint64_t *bytes_out) { *bytes_out = 0; return E_OK; }
 err_t process_reserve(CALL, uint64_t id, uint64_t bytes, uint32_t millis, uint64_t *share_out) { return E_OK; }
+err_t process_names(CALL, handle_t *names_out) { return *names_out = handle_new(OBJECT_ENDPOINT, NULL, NULL), E_OK; }
 err_t __wrap_file_memory(CALL, uint32_t flags, uint64_t first, uint64_t length, handle_t *memory_out,
                          uint64_t *offset_out, uint64_t *bytes_out) { return E_NOT_SUPPORTED; }
 err_t os_account_name(handle_t service, uint32_t user, char name_out[ACCOUNT_NAME_MAX + 1]) { return E_NOT_FOUND; }
