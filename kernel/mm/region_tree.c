@@ -143,9 +143,11 @@ static uint64_t room_between(const struct process *p, uint64_t first, uint64_t e
     return at + bytes < end ? at : 0;
 }
 
-uint64_t region_room(const struct process *p, uint64_t bytes)
+uint64_t region_room(const struct process *p, uint64_t hint, uint64_t bytes)
 {
     const bool maps_high = p->region_tree && container_of(p->regions.prev, struct region, node)->start >= HIGH_MAPS_VA;
-    const uint64_t at = maps_high ? room_between(p, HIGH_MAPS_VA, USER_END, bytes) : 0;
+    uint64_t at = hint == OWN_MAPS_VA ? room_between(p, OWN_MAPS_VA, HEAP_VA, bytes) : 0;
+    if (!at && maps_high)
+        at = room_between(p, HIGH_MAPS_VA, USER_END, bytes);
     return at ? at : room_between(p, LOW_MAPS_VA, STARTUP_VA, bytes);
 }

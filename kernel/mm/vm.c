@@ -302,8 +302,9 @@ static err_t map_decode(const struct region *r, uint64_t bytes, uint32_t flags)
  */
 static uint64_t room_for(const struct region *r, uint64_t bytes, uint64_t like)
 {
-    const uint64_t at = !r->memory && bytes >= 2 * HUGE_BYTES ? region_room(r->process, bytes + HUGE_BYTES) : 0;
-    return at ? at + (like - at) % HUGE_BYTES : region_room(r->process, bytes);
+    const uint64_t at =
+        !r->memory && bytes >= 2 * HUGE_BYTES ? region_room(r->process, r->start, bytes + HUGE_BYTES) : 0;
+    return at ? at + (like - at) % HUGE_BYTES : region_room(r->process, r->start, bytes);
 }
 
 static err_t map_place(struct region *r, uint64_t bytes, uint32_t flags)

@@ -46,7 +46,7 @@ static inline uint32_t age_of(uint64_t slot)
 void region_insert(struct region *r);
 void region_remove(struct region *r);
 /* Free addresses for `bytes` by the rule of abi/address_space.h, with an unmapped page on both sides; 0: none. */
-uint64_t region_room(const struct process *p, uint64_t bytes);
+uint64_t region_room(const struct process *p, uint64_t hint, uint64_t bytes);
 
 static inline struct region *region_next(const struct region *r)
 {

@@ -2,6 +2,7 @@
 #include <abi/paging.h>
 #include <abi/sizes.h>
 #include <os/memory.h>
+#include <os/own_maps.h>
 #include <os/startup.h>
 #include <os/syscall.h>
 
@@ -13,7 +14,7 @@ static uint64_t pages_up(uint64_t bytes)
 static err_t map_all(handle_t handle, uint64_t bytes, uint32_t vm_flags, struct os_memory *memory_out)
 {
     uint64_t at;
-    err_t err = os_vm_map(os_process(), handle, 0, bytes, 0, vm_flags, &at);
+    err_t err = os_map_own(handle, 0, bytes, vm_flags, &at);
     if (err == E_OK)
         *memory_out = (struct os_memory){.handle = handle, .at = (void *)at, .bytes = bytes};
     return err;

@@ -2,6 +2,7 @@
 #include <abi/address_space.h>
 #include <abi/paging.h>
 #include <os/log.h>
+#include <os/own_maps.h>
 #include <os/startup.h>
 #include <os/syscall.h>
 
@@ -37,9 +38,6 @@ uint32_t os_level(void)
 {
     return the_startup->level;
 }
-
-/* A program whose link defines this symbol gets all its mappings from HIGH_MAPS_VA on. */
-extern const char os_maps_high[] __attribute__((weak));
 
 static err_t map_first_high_region(void)
 {

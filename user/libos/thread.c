@@ -78,7 +78,7 @@ static err_t thread_area(uint64_t stack_bytes, struct os_memory *area_out)
 #define IPC_SLOTS_FIRST 4096u
 #define IPC_SLOTS_MAX   (1u << 21)
 #define IPC_SLOT_BYTES  (4 * PAGE_BYTES)
-_Static_assert(IPC_BUFFERS_VA + IPC_SLOTS_MAX * IPC_SLOT_BYTES <= HEAP_VA, "the heap follows");
+_Static_assert(IPC_BUFFERS_VA + IPC_SLOTS_MAX * IPC_SLOT_BYTES <= OWN_MAPS_VA, "other mappings follow");
 
 static err_t thread_object(struct os_thread *thread, uint32_t priority)
 {

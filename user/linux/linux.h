@@ -217,6 +217,7 @@ void proc_publish(void); /* tells monitors where the layout's parts are */
 /* ---- memory.c, vdso.c ---- */
 
 void break_begin(uint64_t address);
+extern const char program_start[], program_end[]; /* of the runtime's image */
 bool meets_runtime_area(uint64_t at, uint64_t bytes);
 const void *vdso_image(void);
 void vdso_refresh(void);

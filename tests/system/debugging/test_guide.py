@@ -54,7 +54,7 @@ def shows(person, command, shown):
     return pattern.fullmatch(text)
 
 
-@pytest.mark.parametrize("section", ["A crash", "A memory error"])
+@pytest.mark.parametrize("section", ["A crash", "A memory error", "Valgrind"])
 def test_a_program_that_ends(alice, section):
     steps = STEP.findall(SECTIONS[section])
     assert steps and all(shows(alice, *step) for step in steps)

@@ -141,7 +141,7 @@ static bool passes(const struct test *test)
 
 int main(int argc, char **argv)
 {
-    const struct test *const tables[] = {memory_tests, ptrace_tests};
+    const struct test *const tables[] = {memory_tests, maps_tests, ptrace_tests};
     int count = 0, failures = 0;
     setvbuf(stdout, NULL, _IOLBF, 0);
     if (argc == 2 && strcmp(argv[1], "--exit") == 0)

@@ -5,6 +5,7 @@
  *   process closes the queue or ends. */
 #include <idl/file.h>
 #include <mqueue.h>
+#include <os/own_maps.h>
 #include <shoal/runtime.h>
 #include <stdarg.h>
 #include <string.h>
@@ -80,8 +81,7 @@ static int enter(mqd_t fd, struct visit *v)
     if (file_kind(v->file) == FILE_REGULAR &&
         !file_memory(v->file->handle, DEADLINE_NEVER, FILE_MAP_SHARED, 0, 1, &memory, &offset, &bytes)) {
         v->mapped_bytes = pages_up(bytes);
-        if (bytes >= sizeof *v->queue &&
-            !os_vm_map(os_process(), memory, offset, v->mapped_bytes, 0, VM_READ | VM_WRITE, &at))
+        if (bytes >= sizeof *v->queue && !os_map_own(memory, offset, v->mapped_bytes, VM_READ | VM_WRITE, &at))
             v->queue = (struct queue *)at;
         os_handle_close(memory);
     }

@@ -1,6 +1,7 @@
 /* The lists of marked pages. */
 #include "memory/page_marks.h"
 
+#include <os/own_maps.h>
 #include <shoal/core.h>
 #include <string.h>
 #include <sys/param.h>
@@ -74,8 +75,8 @@ int marks_set(enum page_mark mark, uint64_t at, uint64_t bytes, bool on)
     if (!bytes || (!on && !lists))
         return 0;
     libc_lock();
-    if (!lists && !os_vm_map(os_process(), HANDLE_NONE, 0, pages_up(PAGE_MARKS * sizeof *lists), 0,
-                             VM_READ | VM_WRITE | VM_PRIVATE, &place))
+    if (!lists &&
+        !os_map_own(HANDLE_NONE, 0, pages_up(PAGE_MARKS * sizeof *lists), VM_READ | VM_WRITE | VM_PRIVATE, &place))
         lists = (struct list *)place;
     const bool fits =
         lists && ranges_change(lists[mark].ranges, &lists[mark].count, (struct core_range){at, at + bytes}, on);

@@ -2,6 +2,7 @@
 #include <abi/mounts.h>
 #include <base/format.h>
 #include <idl/file.h>
+#include <os/own_maps.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
@@ -83,7 +84,7 @@ static err_t map(struct sysv_visit *v, uint64_t least_bytes)
     if (v->bytes < least_bytes)
         err = E_INVALID;
     else
-        err = os_vm_map(os_process(), memory, offset, pages_up(v->bytes), 0, VM_READ | VM_WRITE, &at);
+        err = os_map_own(memory, offset, pages_up(v->bytes), VM_READ | VM_WRITE, &at);
     os_handle_close(memory);
     v->object = (void *)at;
     return err;

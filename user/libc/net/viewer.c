@@ -1,6 +1,7 @@
 /* The program's side of abi/socket_view.h. A forked child shares its parent's views. */
 #include <abi/socket_view.h>
 #include <idl/socket_view.h>
+#include <os/own_maps.h>
 #include <os/startup.h>
 #include <os/syscall.h>
 
@@ -23,7 +24,7 @@ static void open_view(struct viewer *v, handle_t object)
     uint64_t at;
     if (socket_view_open(object, DEADLINE_NEVER, &memory) != E_OK)
         return;
-    if (os_vm_map(os_process(), memory, 0, PAGE_BYTES, 0, VM_READ | VM_WRITE, &at) == E_OK)
+    if (os_map_own(memory, 0, PAGE_BYTES, VM_READ | VM_WRITE, &at) == E_OK)
         v->page = (struct socket_view *)at;
     os_handle_close(memory);
 }

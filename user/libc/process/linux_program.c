@@ -2,6 +2,7 @@
 #include <fcntl.h>
 #include <idl/file.h>
 #include <idl/process.h>
+#include <os/own_maps.h>
 #include <shoal/fd.h>
 #include <shoal/runtime.h>
 #include <string.h>
@@ -48,7 +49,7 @@ err_t linux_runtime_open(struct load *load)
     err_t err = process_image(libc_process_server(), DEADLINE_NEVER, RUNTIME_PATH, &load->memory_offset,
                               &load->image_bytes, &load->memory);
     if (!err)
-        err = os_vm_map(os_process(), load->memory, load->memory_offset, pages_up(load->image_bytes), 0, VM_READ, &at);
+        err = os_map_own(load->memory, load->memory_offset, pages_up(load->image_bytes), VM_READ, &at);
     load->image = (const void *)at;
     load->stack_bytes = LOAD_STACK_BYTES; /* the program gets a stack of its own */
     return err == E_NO_ENTRY ? E_BAD_IMAGE : err;

@@ -4,6 +4,7 @@
 #include <idl/file.h>
 #include <idl/names.h>
 #include <idl/process.h>
+#include <os/own_maps.h>
 #include <os/spawn.h>
 #include <shoal/fd.h>
 #include <shoal/runtime.h>
@@ -128,9 +129,9 @@ static err_t open_image(struct load *load, const char *path, bool check_mode)
     close_image(load);
     err_t err = find_image(load, path, check_mode);
     if (!err)
-        err = load->image_bytes ? os_vm_map(os_process(), load->memory, load->memory_offset,
-                                            pages_up(load->image_bytes), 0, VM_READ, &at)
-                                : E_BAD_IMAGE;
+        err = load->image_bytes
+                  ? os_map_own(load->memory, load->memory_offset, pages_up(load->image_bytes), VM_READ, &at)
+                  : E_BAD_IMAGE;
     load->image = (const void *)at;
     load->name = strrchr(path, '/') ? strrchr(path, '/') + 1 : path;
     return err ? err : linux_program_check_image(load->image, load->image_bytes);

@@ -36,13 +36,15 @@ static err_t next_whole_region(pid_t pid, struct region *r)
     return E_OK;
 }
 
-/* A debugger looks for a mapping that begins with the vDSO, which lies among the runtime's constants. */
+/* A debugger looks for a mapping that begins with the vDSO, which lies among the runtime's constants. The kernel may
+ * have joined the runtime's data with a mapping of the guest. */
 static err_t next_region(pid_t pid, struct region *r)
 {
-    const uint64_t address = r->info.end, vdso = (uint64_t)vdso_image();
+    const uint64_t address = r->info.end, cuts[] = {(uint64_t)vdso_image(), page_up((uint64_t)program_end)};
     const err_t err = next_whole_region(pid, r);
-    if (!err && r->info.start < vdso && vdso < r->info.end)
-        *(address < vdso ? &r->info.end : &r->info.start) = vdso;
+    for (size_t i = 0; !err && i < COUNT_OF(cuts); i++)
+        if (r->info.start < cuts[i] && cuts[i] < r->info.end)
+            *(address < cuts[i] ? &r->info.end : &r->info.start) = cuts[i];
     return err;
 }
 

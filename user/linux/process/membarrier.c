@@ -1,4 +1,5 @@
 /* membarrier, among the threads of one process. */
+#include <abi/address_space.h>
 #include <sys/mman.h>
 
 #include "../linux.h"
@@ -21,7 +22,7 @@ static long interrupt_threads(void)
 static long map_page(void)
 {
     if (page == MAP_FAILED)
-        page = mmap(NULL, PAGE_BYTES, PROT_NONE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+        page = mmap((void *)OWN_MAPS_VA, PAGE_BYTES, PROT_NONE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
     return page == MAP_FAILED ? -ENOMEM : 0;
 }
 

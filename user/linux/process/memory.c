@@ -1,12 +1,19 @@
 /* Memory mappings, the program break and System V shared memory. The C library's flags have Linux's values.
  *
- * The *runtime's area* holds its first stack, the startup block, the pages that servers read, the IPC buffers and its
- * heap. Released programs fix where that is, but Linux has nothing there, and the thread sanitizer relies on that: it
- * rejects a mapping in those addresses, and then reserves them all. So these rules hold for every guest:
- * - Its own /proc/PID/maps does not list the area.
- * - A fixed reservation, which is private, anonymous and inaccessible, leaves the area out. So does munmap.
- * - No other mapping is placed there. */
+ * The runtime has two *parts* of the address space, and no call of the guest changes either:
+ * - Its *image* is its code and data. /proc/PID/maps lists it, because valgrind places its own fixed mappings around
+ *   what it finds there.
+ * - Its *area* holds its stacks, the startup block, the pages that servers read, its buffers and its heap. Released
+ *   programs fix where that is, but Linux has nothing there, and the thread sanitizer relies on that: it rejects a
+ *   mapping in those addresses, and then reserves them all. So the guest's own /proc/PID/maps does not list the area.
+ *
+ * These rules hold for every guest:
+ * - A call that gives no access leaves both parts out: munmap, madvise, mprotect with PROT_NONE, and a fixed
+ *   reservation, which is private, anonymous and inaccessible. If its range lies within the image, it fails instead.
+ * - Every other call that would change a part fails.
+ * - The error for the image is EPERM, as for a mapping that Linux has sealed. */
 #include <abi/address_space.h>
+#include <base/compare.h>
 #include <os/memory.h>
 #include <os/startup.h>
 #include <sys/mman.h>
@@ -56,25 +63,67 @@ LINUX_CALL(brk, uint64_t address)
     return (long)address;
 }
 
-static uint64_t area_start(void)
+/* ---- the runtime's parts ---- */
+
+struct part {
+    uint64_t start, end;
+};
+
+static struct part image(void)
 {
-    return os_startup()->stack_low - PAGE_BYTES;
+    return (struct part){(uint64_t)program_start, page_up((uint64_t)program_end)};
+}
+
+static struct part area(void)
+{
+    return (struct part){os_startup()->stack_low - PAGE_BYTES, AREA_END};
 }
 
 /* False for an invalid length, which the C library rejects. */
-bool meets_runtime_area(uint64_t at, uint64_t bytes)
+static bool meets(struct part part, uint64_t at, uint64_t bytes)
 {
-    return at < AREA_END && bytes && bytes < USER_ADDRESSES - at && at + bytes > area_start();
+    return at < part.end && bytes && bytes <= USER_ADDRESSES - at && at + bytes > part.start;
 }
 
-/* Applies `change` to the parts of a range that lie below and above the area. */
-static long around_area(uint64_t at, uint64_t bytes, long (*change)(void *at, size_t bytes))
+bool meets_runtime_area(uint64_t at, uint64_t bytes)
 {
+    return meets(area(), at, bytes);
+}
+
+static bool meets_runtime(const void *at, uint64_t bytes)
+{
+    return meets(image(), (uint64_t)at, bytes) || meets(area(), (uint64_t)at, bytes);
+}
+
+/* For a mapping that the guest wants in the place of a part. */
+static long refuse_place(const void *at, uint64_t bytes, int area_error)
+{
+    return meets(image(), (uint64_t)at, bytes) ? unsupported(EPERM, "address", image().start)
+                                               : unsupported(area_error, "address", STARTUP_VA);
+}
+
+/* Applies `change` to the pieces of a range that lie outside the parts. */
+static long around_runtime(void *range, uint64_t bytes, long (*change)(void *at, size_t bytes, int how), int how)
+{
+    if (!meets_runtime(range, bytes))
+        return change(range, bytes, how);
+    const struct part parts[] = {image(), area()};
+    uint64_t at = (uint64_t)range;
+    const uint64_t end = at + bytes;
     if (at % PAGE_BYTES)
         return -EINVAL;
-    const long error = at < area_start() ? change((void *)at, area_start() - at) : 0;
-    return error || at + bytes <= AREA_END ? error : change((void *)AREA_END, at + bytes - AREA_END);
+    if (at >= image().start && end <= image().end)
+        return -EPERM;
+    for (const struct part *part = parts; part < parts + COUNT_OF(parts) && part->start < end; part++) {
+        const long error = at < part->start ? change((void *)at, part->start - at, how) : 0;
+        if (error)
+            return error;
+        at = larger(at, part->end);
+    }
+    return at < end ? change((void *)at, end - at, how) : 0;
 }
+
+/* ---- the calls ---- */
 
 static long map(void *at, size_t bytes, unsigned protection, int flags, int fd, off_t offset)
 {
@@ -86,28 +135,29 @@ static long map(void *at, size_t bytes, unsigned protection, int flags, int fd, 
     return pointers_remapped(start);
 }
 
-static long reserve(void *at, size_t bytes)
+static long reserve(void *at, size_t bytes, int flags)
 {
-    const long start = map(at, bytes, PROT_NONE, RESERVATION, -1, 0);
+    const long start = map(at, bytes, PROT_NONE, flags, -1, 0);
     return start < 0 ? start : 0;
 }
 
 LINUX_CALL(mmap, void *at, size_t bytes, unsigned protection, int flags, int fd, off_t offset)
 {
-    if (!meets_runtime_area((uint64_t)at, bytes))
+    if (!meets_runtime(at, bytes))
         return map(at, bytes, protection, flags, fd, offset);
     if (flags & MAP_FIXED_NOREPLACE)
         return -EEXIST;
     if (!(flags & MAP_FIXED))
         return map(NULL, bytes, protection, flags, fd, offset);
     if (protection != PROT_NONE || (flags & ~MAP_NORESERVE) != RESERVATION)
-        return unsupported(ENOMEM, "address", STARTUP_VA);
-    const long error = around_area((uint64_t)at, bytes, reserve);
+        return refuse_place(at, bytes, ENOMEM);
+    const long error = around_runtime(at, bytes, reserve, flags);
     return error ? error : (long)at;
 }
 
-static long unmap(void *at, size_t bytes)
+static long unmap(void *at, size_t bytes, int unused)
 {
+    (void)unused;
     if ((uint64_t)at % PAGE_BYTES == 0 && bytes && ((uint64_t)at | bytes) < USER_ADDRESSES)
         mapped_files_set((uint64_t)at, bytes, -1, 0); /* before another thread can map the range */
     return pointers_remapped(result(munmap(at, bytes)));
@@ -115,12 +165,19 @@ static long unmap(void *at, size_t bytes)
 
 LINUX_CALL(munmap, void *at, size_t bytes)
 {
-    return meets_runtime_area((uint64_t)at, bytes) ? around_area((uint64_t)at, bytes, unmap) : unmap(at, bytes);
+    return around_runtime(at, bytes, unmap, 0);
+}
+
+static long protect(void *at, size_t bytes, int protection)
+{
+    return pointers_remapped(result(mprotect(at, bytes, protection)));
 }
 
 LINUX_CALL(mprotect, void *at, size_t bytes, unsigned protection)
 {
-    return pointers_remapped(result(mprotect(at, bytes, (int)protection)));
+    if (protection != PROT_NONE && meets_runtime(at, bytes))
+        return meets(image(), (uint64_t)at, bytes) ? -EPERM : -ENOMEM;
+    return around_runtime(at, bytes, protect, (int)protection);
 }
 
 /* There are no protection keys. */
@@ -134,10 +191,15 @@ LINUX_CALL(msync, void *at, size_t bytes, int flags)
     return result(msync(at, bytes, flags));
 }
 
-LINUX_CALL(madvise, void *at, size_t bytes, int advice)
+static long advise(void *at, size_t bytes, int advice)
 {
     const long error = result(madvise(at, bytes, advice));
     return error == -EINVAL && madvise(NULL, 0, advice) ? unsupported(EINVAL, "advice", (unsigned)advice) : error;
+}
+
+LINUX_CALL(madvise, void *at, size_t bytes, int advice)
+{
+    return around_runtime(at, bytes, advise, advice);
 }
 
 LINUX_CALL(mlock, const void *at, size_t bytes)
@@ -169,8 +231,10 @@ LINUX_CALL(mremap, void *at, size_t bytes, size_t new_bytes, int flags, void *to
 {
     if (flags & MREMAP_DONTUNMAP)
         return unsupported(EINVAL, "flags", MREMAP_DONTUNMAP);
-    if ((flags & MREMAP_FIXED) && meets_runtime_area((uint64_t)to, new_bytes))
-        return unsupported(ENOMEM, "address", STARTUP_VA);
+    if (meets_runtime(at, bytes))
+        return meets(image(), (uint64_t)at, bytes) ? -EPERM : -EFAULT;
+    if ((flags & MREMAP_FIXED) && meets_runtime(to, new_bytes))
+        return refuse_place(to, new_bytes, ENOMEM);
     const long start = result((long)mremap(at, bytes, new_bytes, flags, to));
     if (start >= 0)
         mapped_files_move((uint64_t)at, bytes, (uint64_t)start, new_bytes);
@@ -195,8 +259,12 @@ LINUX_CALL(shmget, int key, size_t bytes, int flags)
 
 LINUX_CALL(shmat, int id, const void *at, int flags)
 {
-    if (meets_runtime_area((uint64_t)at, PAGE_BYTES))
-        return unsupported(EINVAL, "address", STARTUP_VA);
+    struct shmid_ds status;
+    const void *start = (const void *)page_down((uint64_t)at);
+    if (at && shmctl(id, IPC_STAT, &status))
+        return -errno;
+    if (at && meets_runtime(start, status.shm_segsz))
+        return flags & SHM_REMAP ? refuse_place(start, status.shm_segsz, EINVAL) : -EINVAL;
     return pointers_remapped(result((long)shmat(id, at, flags)));
 }
 

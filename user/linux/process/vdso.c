@@ -76,7 +76,6 @@ struct symbol {
 /* With these sections a debugger finds where the functions begin, and so can unwind their frames. */
 enum { SECTION_TEXT = 1, SECTION_SYMBOLS, SECTION_NAMES, SECTIONS };
 enum { SHT_STRTAB = 3, SHT_NOBITS = 8, SHT_DYNSYM = 11, SHF_CODE = 6, TEXT_BYTES_MAX = 4 << 20 };
-extern const char program_start[];
 
 struct section {
     uint32_t name, type;

@@ -4,6 +4,7 @@
 #include <idl/tracing.h>
 #include <limits.h>
 #include <os/memory.h>
+#include <os/own_maps.h>
 #include <os/startup.h>
 #include <os/syscall.h>
 #include <string.h>
@@ -20,7 +21,7 @@ static bool load_page(handle_t file, uint64_t offset)
     struct handle_info info;
     uint64_t at;
     const bool stores = !os_handle_info(file, &info) && (info.rights & RIGHT_WRITE);
-    if (os_vm_map(os_process(), file, offset, PAGE_BYTES, 0, VM_READ | (stores ? VM_WRITE : 0), &at))
+    if (os_map_own(file, offset, PAGE_BYTES, VM_READ | (stores ? VM_WRITE : 0), &at))
         return false;
     const bool loaded = stores ? can_write((void *)at, 1) : can_read((void *)at, 1);
     os_vm_unmap(os_process(), at, PAGE_BYTES);

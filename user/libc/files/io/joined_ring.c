@@ -1,6 +1,7 @@
 #include "joined_ring.h"
 
 #include <idl/ring_end.h>
+#include <os/own_maps.h>
 #include <os/service.h>
 #include <sys/param.h>
 
@@ -16,7 +17,7 @@ struct joined_ring *ring_join(handle_t file, bool writes, uint64_t ticket)
     if (ring_end_join(file, DEADLINE_NEVER, writes, ticket, &memory, &capacity, &serial) != E_OK)
         return NULL;
     struct joined_ring *r = capacity >= PIPE_ATOMIC_BYTES ? libc_malloc(sizeof *r) : NULL;
-    if (r && os_vm_map(os_process(), memory, 0, PAGE_BYTES + capacity, 0, VM_READ | VM_WRITE, &at) == E_OK) {
+    if (r && os_map_own(memory, 0, PAGE_BYTES + capacity, VM_READ | VM_WRITE, &at) == E_OK) {
         *r = (struct joined_ring){
             .side = {(struct pipe_ring *)at, capacity, writes}, .serial = serial, .file = file, .refs = 1};
     } else {
