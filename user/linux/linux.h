@@ -20,6 +20,7 @@
 
 #define COUNT_OF(array)      (sizeof(array) / sizeof((array)[0]))
 #define NS_PER_S             1000000000ull
+#define USER_END             0x00007ffffffff000ull
 #define PATH_BYTES           1024
 #define TASK_NAME_BYTES      16
 #define TICKS_PER_S          100 /* of clock_t */
@@ -205,6 +206,7 @@ uint64_t signal_set_to_linux(uint64_t set);
 struct layout {
     char path[PATH_BYTES];
     uint64_t start, end; /* of the program's segments */
+    uint64_t entry;
     uint64_t stack_low, stack_high, first_stack_pointer;
     const char *arguments, *environment, *strings_end;
     const uint64_t *auxiliary;

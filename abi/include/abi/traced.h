@@ -53,6 +53,22 @@ static inline bool host_is_traced(struct ipc_buffer *ipc)
     return ipc && (host_control_of(ipc)->is_summoned || host_control_of(ipc)->is_traced) && host_control_of(ipc)->name;
 }
 
+/* The guest's debug registers, also in that part. `enter` applies them unless `control` is 0, and only to the guest's
+ * own instructions. An address that no process can have counts as 0. A hit is a fault with the debug vector. */
+struct watchpoints {
+    uint64_t addresses[4];
+    uint64_t status;  /* the kernel adds the bits in which DR6 differs from WATCH_STATUS_IDLE */
+    uint64_t control; /* the WATCH_CONTROL_BITS of DR7 */
+};
+#define WATCHPOINTS_OFFSET 2560u
+#define WATCH_STATUS_IDLE  0xffff0ff0u
+#define WATCH_CONTROL_BITS 0xffff00ffu
+
+static inline volatile struct watchpoints *watchpoints_of(struct ipc_buffer *ipc)
+{
+    return (volatile struct watchpoints *)((uint8_t *)ipc + WATCHPOINTS_OFFSET);
+}
+
 enum host_action {
     HOST_FIND,
     HOST_SUMMON, /* sets is_summoned before it reads `name` */
@@ -65,6 +81,7 @@ enum host_action {
 
 /* Settings of a trace. The server only passes on the other bits. */
 #define TRACE_ENDS_WITH_TRACER (1u << 20)
+#define TRACE_ABANDONED        (1u << 30) /* with TRACE_DETACH: the tracer has not asked for it */
 #define TRACE_SEIZED           (1u << 31) /* it begins without a stop, and the tracer can interrupt it */
 
 enum trace_mode {

@@ -39,6 +39,7 @@
 #define CR4_SMAP       (1ull << 21)
 
 #define RFLAGS_FIXED 0x002ull
+#define RFLAGS_RF    0x10000ull
 #define RFLAGS_TF    0x100ull
 #define RFLAGS_IF    0x200ull
 #define RFLAGS_DF    0x400ull

@@ -3,6 +3,7 @@
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -15,6 +16,23 @@ static double scale(double value)
 {
     const double doubled = 2 * value;
     return doubled;
+}
+
+static long total;
+
+/* The line of its breakpoint begins with an instruction that is relative to rip, and must run exactly once. */
+static void add(void)
+{
+    __asm__("incq %0" : "+m"(total));
+}
+
+static int sum(void)
+{
+    long count = 0;
+    printf("%d\n", getpid());
+    for (; busy; count++)
+        add();
+    return puts(total == count ? "right sum" : "wrong sum") < 0;
 }
 
 static void *reader(void *unused)
@@ -40,6 +58,8 @@ int main(int argc, char **argv)
     void *bytes;
     busy = argc > 1;
     setvbuf(stdout, NULL, _IOLBF, 0);
+    if (busy && strcmp(argv[1], "sum") == 0)
+        return sum();
     if (pipe(channel) || pthread_barrier_init(&barrier, NULL, 3) || pthread_create(&threads[0], NULL, reader, NULL) ||
         pthread_create(&threads[1], NULL, worker, NULL))
         return 1;

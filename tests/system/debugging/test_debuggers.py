@@ -77,6 +77,27 @@ def test_gdb_runs_a_program_with_breakpoints_and_steps(alice):
                         "Value returned is $4 = 7", "scaled 7", "read 1", "from a child", "exited normally")
 
 
+def test_gdb_watches_a_variable_of_all_threads(alice):
+    commands = ["break main", "run", "hbreak scale", "continue", "delete", "rwatch 'debugged.c'::channel[1]", "continue",
+                "delete", "continue"]
+    text = said(alice, f"{IN_IMAGE} {gdb(PROGRAM, *commands)}")
+    assert has_in_order(text, "Hardware assisted breakpoint 2", "hit Breakpoint 2, scale (", "hit Hardware read watchpoint 3",
+                        "in worker (", "exited normally")
+
+
+def test_a_job_has_the_right_result_after_gdb_is_killed_at_work(cluster, alice):
+    """A conditional breakpoint keeps gdb passing breakpoints, so each kill meets another stage of that."""
+    ok(alice(f"run --job --name summing --mem 256M --image debug {PROGRAM} sum"))
+    pid = int(cluster.wait_until(lambda: ok(alice("job logs summing")), "the job to begin", HANG_S))
+    for passes in range(3, 7):
+        debugger = gdb(f"-p {pid}", 'dprintf add,"passed\\n"', "continue")
+        killer = f"read id; grep -m{passes} ^passed; kill -9 $id; cat > /dev/null"
+        script = f"(sh -c 'echo $$; exec \"$@\"' - {debugger}) | ({killer})"
+        assert said(alice, f"job exec summing sh -c {shlex.quote(script)}").count("passed\n") == passes
+    said(alice, "job exec summing " + gdb(f"-p {pid}", RELEASE))
+    assert "right sum\n" in ok(alice("job wait summing > /dev/null && job logs summing"))
+
+
 def test_strace_follows_threads_and_children(alice):
     text = said(alice, f"{IN_IMAGE} strace -f {PROGRAM} > /dev/null 2> calls; cat calls")
     assert has_in_order(text, f'execve("{PROGRAM}"', "CLONE_THREAD", r'write(1, "scaled 2.5\n", 11', 'execve("/bin/echo"',

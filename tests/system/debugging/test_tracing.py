@@ -92,6 +92,16 @@ def test_a_trace_ends_when_the_tracee_has_more_rights_than_its_tracer(people):
     assert ok(people["boss"]("tracing-checks --lose-rights")) == ""
 
 
+def test_a_program_has_the_right_result_wherever_its_debugger_is_killed(people):
+    assert ok(people["alice"]("tracing-checks --kill-debuggers")) == "done\n"
+
+
+def test_watchpoints_work_with_isolated_page_tables(program, tmp_path):
+    with booted("test_tracing_isolated", 1, smp="2", direct=True, conf=[(0, "mitigations = all")],
+                build=image_with(tmp_path, [program])) as isolated:
+        assert ok(isolated.ssh(1, "tracing-checks watchpoints")) == "1 tests, 0 failed\n"
+
+
 def test_a_traced_task_moves_only_after_its_tracer_has_ended(cluster, people):
     alice = people["alice"]
     ok(alice("run --job --name traced --movable tracing-checks --await /data/traced.stop"))

@@ -1,5 +1,6 @@
 /* tracing-checks [TEST] runs tests. `--hold` prints its pid and waits. `--try PID` prints the routes that reach it.
- * `--await FILE` prints its pid, and removes the file once it exists. `--stop PID` keeps a process stopped. */
+ * `--await FILE` prints its pid, and removes the file once it exists. `--stop PID` keeps a process stopped.
+ * `--kill-debuggers` prints the stages at which the end of a debugger changes its program's result. */
 #include "tracing_checks.h"
 
 #include <stdarg.h>
@@ -141,7 +142,7 @@ static bool passes(const struct test *test)
 
 int main(int argc, char **argv)
 {
-    const struct test *const tables[] = {memory_tests, maps_tests, ptrace_tests};
+    const struct test *const tables[] = {memory_tests, maps_tests, ptrace_tests, watch_tests};
     int count = 0, failures = 0;
     setvbuf(stdout, NULL, _IOLBF, 0);
     if (argc == 2 && strcmp(argv[1], "--exit") == 0)
@@ -152,6 +153,8 @@ int main(int argc, char **argv)
         return keep_stopped(atoi(argv[2]));
     if (argc == 3 && strcmp(argv[1], "--await") == 0)
         return await_file(argv[2]);
+    if (argc == 2 && strcmp(argv[1], "--kill-debuggers") == 0)
+        return kill_debuggers();
     if (argc == 2 && strcmp(argv[1], "--lose-rights") == 0)
         return lose_rights();
     if (argc >= 2 && strcmp(argv[1], "--hold") == 0) {

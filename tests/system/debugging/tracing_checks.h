@@ -26,7 +26,8 @@ struct test {
     const char *name;
     void (*run)(void);
 };
-extern const struct test memory_tests[], maps_tests[], ptrace_tests[];
+extern const struct test memory_tests[], maps_tests[], ptrace_tests[], watch_tests[];
+int kill_debuggers(void);
 
 _Noreturn void failed(const char *text, const char *file, int line);
 /* A child that runs `prepare`, and then `body`. Returns between the two. Either may be NULL; the default body waits. */

@@ -1,61 +1,26 @@
 /* ptrace(2). */
-#include "tracing_checks.h"
+#include "tracing_ptrace.h"
 
 #include <elf.h>
 #include <netinet/in.h>
 #include <poll.h>
 #include <sched.h>
-#include <stddef.h>
 #include <sys/epoll.h>
 #include <sys/resource.h>
 #include <sys/syscall.h>
-#include <sys/user.h>
 #include <time.h>
 
-#define DO(request, id, address, data)                                                                                 \
-    CHECK(ptrace(PTRACE_##request, id, (void *)(long)(address), (void *)(long)(data)) == 0)
-#define STOPS(id, code) CHECK(status_of(id) == W_STOPCODE(code))
-#define EXITS(id, code) CHECK(status_of(id) == W_EXITCODE(code, 0))
-#define EVENT(name)     (PTRACE_EVENT_##name << 8 | SIGTRAP)
-#define AT_CALL         (SIGTRAP | 0x80)
+#define EVENT(name) (PTRACE_EVENT_##name << 8 | SIGTRAP)
+#define AT_CALL     (SIGTRAP | 0x80)
 
 static int channel[2];
 static volatile long counter;
-
-static struct user_regs_struct registers_of(pid_t id)
-{
-    struct user_regs_struct r;
-    DO(GETREGS, id, 0, &r);
-    return r;
-}
-
-static siginfo_t info_of(pid_t id)
-{
-    siginfo_t info;
-    DO(GETSIGINFO, id, 0, &info);
-    return info;
-}
 
 static pid_t message_of(pid_t id)
 {
     unsigned long message;
     DO(GETEVENTMSG, id, 0, &message);
     return (pid_t)message;
-}
-
-/* The child is stopped just before `body`. */
-static pid_t start_traced(void (*body)(void), long options)
-{
-    const pid_t pid = fork();
-    if (pid == 0) {
-        DO(TRACEME, 0, 0, 0);
-        kill(getpid(), SIGSTOP);
-        body();
-        _exit(0);
-    }
-    STOPS(pid, SIGSTOP);
-    DO(SETOPTIONS, pid, 0, options);
-    return pid;
 }
 
 static void await_byte(void)

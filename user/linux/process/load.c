@@ -258,6 +258,7 @@ int main(int argc, char **argv)
         *elf.interpreter ? load_file(strcpy(interpreter, elf.interpreter), 0, &elf) : program;
     layout.start = program.start;
     layout.end = program.end;
+    layout.entry = program.entry;
     break_begin(program.end);
     map_stack(path, program.executable_stack);
     const uint64_t stack = fill_stack(path, argv + 1, &program, first.start == program.start ? 0 : first.bias);

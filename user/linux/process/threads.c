@@ -11,8 +11,6 @@
 
 #include "../ptrace/tracee.h"
 
-#define USER_END 0x00007ffffffff000ull
-
 __thread struct task task;
 struct task *tasks;
 

@@ -37,4 +37,11 @@ struct stop_record {
     struct user_registers registers;
     struct linux_siginfo info; /* its number is 0 if the stop has none */
     uint64_t message, mask;    /* the mask has Linux's numbers */
+    uint64_t watchpoints;      /* the address of the thread's struct watchpoints; 0 up to release 0.6 */
 };
+
+/* The fields of the debug register DR7 for one of its four addresses. */
+enum watch_kind { WATCH_EXECUTE, WATCH_WRITE, WATCH_PORT, WATCH_ACCESS };
+#define WATCH_IS_ENABLED(control, slot)  ((control) >> 2 * (slot)&3)
+#define WATCH_KIND(control, slot)        ((control) >> (16 + 4 * (slot)) & 3)
+#define WATCH_LENGTH_CODE(control, slot) ((control) >> (18 + 4 * (slot)) & 3)

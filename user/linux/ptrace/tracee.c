@@ -16,6 +16,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "rescue.h"
 #include "stop_record.h"
 
 #define FLAG_INTERRUPTS 0x202u /* with the bit that is always set */
@@ -24,7 +25,8 @@
 #define NO_TRACER       (-1)
 
 enum { RESTART_IF_ALLOWED = -512, RESTART_IF_UNHANDLED = -514 };
-enum { CODE_USER = 0, CODE_BREAKPOINT = 1, CODE_SELECTOR = 0x33, STACK_SELECTOR = 0x2b };
+enum { STATUS_HITS = 0xf, STATUS_STEP = 0x4000 }; /* of the debug register DR6 */
+enum { CODE_USER = 0, CODE_BREAKPOINT = 1, CODE_WATCHPOINT = 4, CODE_SELECTOR = 0x33, STACK_SELECTOR = 0x2b };
 
 static __thread struct {
     bool is_attached;
@@ -33,9 +35,10 @@ static __thread struct {
     uint32_t settings, mode;
     uint32_t stop_changes; /* of the process, as far as they were reported */
     long call;
-    uint64_t deadline;   /* of the call that was last interrupted */
-    uint64_t restart_ip; /* behind that call while it is about to restart, or else 0 */
-    long restart_call;   /* its number; the thread may stop again before it repeats the call */
+    uint64_t deadline;              /* of the call that was last interrupted */
+    uint64_t restart_ip;            /* behind that call while it is about to restart, or else 0 */
+    long restart_call;              /* its number; the thread may stop again before it repeats the call */
+    struct watchpoints watchpoints; /* the tracer writes them during a stop */
 } self;
 
 static volatile struct host_control *host(void)
@@ -53,6 +56,7 @@ static void detach(void)
     self.is_attached = false;
     self.settings = 0;
     self.mode = TRACE_DETACH;
+    self.watchpoints = (struct watchpoints){0};
     host()->is_traced = false;
     host_act(HOST_REVIEW, 0);
 }
@@ -65,6 +69,8 @@ static uint32_t check(enum check_occasion occasion, uint32_t *former_out)
     host()->is_summoned = false;
     if (tracing_check(shoal_process_server(), DEADLINE_NEVER, (uint32_t)task.id, occasion, &self.settings, &self.mode,
                       &requests, former_out)) {
+        const struct thread_registers registers = task.guest->registers;
+        rescue(&registers, false);
         detach();
         return 0;
     }
@@ -81,6 +87,7 @@ static uint32_t check(enum check_occasion occasion, uint32_t *former_out)
 struct stop {
     int signal, event;
     enum call_phase phase;
+    bool is_at_trap;   /* behind a trap instruction */
     uint32_t answered; /* any stop answers TRACE_WANTS_INTERRUPT */
     uint64_t message;
     struct linux_siginfo info;
@@ -111,7 +118,9 @@ static int stop(struct stop *s)
     ASSERT(s->signal > 0 && s->signal <= UINT8_MAX); /* it shares the stop's code with the event */
     const uint64_t mask = signal_set_to_linux(task.mask_is_temporary ? task.mask_before_wait : task.mask);
     struct stop_record record = {.phase = s->phase, .info = s->info, .message = s->message, .mask = mask};
+    const struct thread_registers shown = task.guest->registers;
     uint32_t signal = 0;
+    record.watchpoints = (uint64_t)&self.watchpoints;
     vectors_save(&record.vectors);
     registers_show(&record.registers, &task.guest->registers);
     const err_t err = tracing_stop(shoal_process_server(), DEADLINE_NEVER, (uint32_t)task.id,
@@ -124,9 +133,14 @@ static int stop(struct stop *s)
         task.mask_is_temporary = false;
         signals_set_mask(signal_set_from_linux(record.mask));
     }
+    bool was_breakpoint = false;
+    if (err || (self.settings & TRACE_ABANDONED))
+        was_breakpoint = rescue(&shown, s->is_at_trap);
+    else
+        rescue_note(&shown, s->is_at_trap, self.mode == TRACE_STEP);
     if (err || self.mode == TRACE_DETACH)
         detach();
-    return err ? NO_TRACER : (int)signal;
+    return err && !was_breakpoint ? NO_TRACER : (int)signal;
 }
 
 /* A stop that is not the delivery of a signal. */
@@ -222,6 +236,7 @@ static void offer_signal(struct linux_siginfo info, enum source source)
 {
     const int number = signal_from_linux(info.number);
     struct stop s = {number, .answered = number == SIGSTOP ? TRACE_WANTS_STOP : 0, .info = info};
+    s.is_at_trap = source == FROM_FAULT && task.guest->fault_vector == VECTOR_TRAP;
     int chosen = stop(&s);
     if (chosen == NO_TRACER)
         chosen = source == FROM_TRACER ? 0 : number;
@@ -289,10 +304,31 @@ void tracee_deliver(int interrupted)
     settle(0);
 }
 
+/* After a debug trap. True: a watchpoint has caused it. The processor also reports addresses that are not enabled. */
+static bool note_watchpoints(void)
+{
+    struct watchpoints *w = &self.watchpoints;
+    const uint64_t status = watchpoints_of(task.ipc)->status;
+    w->status = self.has_stepped || (task.guest->registers.rflags & FLAG_TRAP) ? STATUS_STEP : 0;
+    for (unsigned slot = 0; slot < COUNT_OF(w->addresses); slot++) {
+        if (!WATCH_IS_ENABLED(w->control, slot) || !(status >> slot & 1))
+            continue;
+        w->status |= 1u << slot;
+        if (WATCH_KIND(w->control, slot) == WATCH_EXECUTE)
+            task.guest->registers.rflags |= FLAG_RESUME;
+    }
+    if (w->status & STATUS_HITS)
+        w->status &= status;
+    return w->status & STATUS_HITS;
+}
+
 void tracee_deliver_fault(struct linux_siginfo info)
 {
+    const bool is_debug = task.guest->fault_vector == VECTOR_DEBUG, is_watched = is_debug && note_watchpoints();
     self.call = NO_CALL;
-    offer_signal(info, self.has_stepped && task.guest->fault_vector == VECTOR_DEBUG ? FROM_TRACER : FROM_FAULT);
+    if (is_watched && !(self.watchpoints.status & STATUS_STEP))
+        info.code = CODE_WATCHPOINT;
+    offer_signal(info, is_watched || (is_debug && self.has_stepped) ? FROM_TRACER : FROM_FAULT);
     settle(0);
 }
 
@@ -305,7 +341,11 @@ uint64_t tracee_run(void)
     self.has_stepped = self.mode == TRACE_STEP && !(r->rflags & FLAG_TRAP);
     const uint64_t flag = self.has_stepped ? FLAG_TRAP : 0;
     r->rflags |= flag;
+    volatile struct watchpoints *applied = watchpoints_of(task.ipc);
+    *applied = self.watchpoints;
+    applied->status = 0;
     const uint64_t reason = guest_continue();
+    applied->control = 0;
     r->rflags &= ~flag;
     if (reason == GUEST_CALL)
         r->r11 &= ~flag;
@@ -414,6 +454,7 @@ bool tracee_begin(pid_t creator, bool is_followed)
     self.is_attached = false;
     self.mode = TRACE_DETACH;
     self.settings = 0;
+    self.watchpoints = (struct watchpoints){0};
     is_followed = is_followed && follow(creator, task.id);
     if (tracee_is_wanted())
         signal_control_of(task.ipc)->due = host()->is_summoned = true;

@@ -9,6 +9,7 @@
 #include "tracee.h"
 
 _Static_assert(sizeof(struct stop_record) <= TRACING_RECORD_RECORD_MAX, "it fits a message");
+_Static_assert(sizeof(struct stop_record) == 3072, "a tracer of release 0.6 rejects a longer one");
 _Static_assert(TASK_NAME_BYTES == HOST_NAME_BYTES, "the process server reads task.name");
 
 enum {
@@ -99,7 +100,46 @@ static long exchange(const struct visit *v, void *field, void *given, size_t byt
     return 0;
 }
 
-/* A word of Linux's struct user. All but the general registers are 0, so there are no hardware breakpoints. */
+static bool are_valid(const struct watchpoints *w)
+{
+    static const uint8_t lengths[] = {1, 2, 8, 4};
+    for (unsigned slot = 0; slot < COUNT_OF(w->addresses); slot++) {
+        const uint64_t kind = WATCH_KIND(w->control, slot), bytes = lengths[WATCH_LENGTH_CODE(w->control, slot)];
+        if (w->addresses[slot] >= USER_END)
+            return false;
+        if (WATCH_IS_ENABLED(w->control, slot) &&
+            (kind == WATCH_PORT || (kind == WATCH_EXECUTE && bytes > 1) || w->addresses[slot] % bytes))
+            return false;
+    }
+    return true;
+}
+
+static long exchange_debug_register(const struct visit *v, uint64_t number, uint64_t *word)
+{
+    enum { STATUS = 6, CONTROL = 7 };
+    struct watchpoints w = {0};
+    const uint64_t at = v->record.watchpoints;
+    if (at && peek_copy(&(struct peek){v->id, 0, PEEK_READ}, at, &w, sizeof w) != sizeof w)
+        return -EIO;
+    uint64_t registers[] = {
+        w.addresses[0],       w.addresses[1], w.addresses[2], w.addresses[3], [STATUS] = w.status ^ WATCH_STATUS_IDLE,
+        [CONTROL] = w.control};
+    exchange(v, &registers[number], word, sizeof *word);
+    if (!v->writes)
+        return 0;
+    if (number >= COUNT_OF(w.addresses) && number < STATUS)
+        return -EIO;
+    if (!at)
+        return *word ? -ENOSPC : 0;
+    memcpy(w.addresses, registers, sizeof w.addresses);
+    w.status = registers[STATUS] ^ WATCH_STATUS_IDLE;
+    w.control = registers[CONTROL];
+    if (!are_valid(&w))
+        return -EINVAL;
+    return peek_copy(&(struct peek){v->id, 0, PEEK_WRITE}, at, &w, sizeof w) == sizeof w ? 0 : -EIO;
+}
+
+/* A word of Linux's struct user. All but the general and debug registers are 0. */
 static long exchange_user_word(struct visit *v, uint64_t offset, uint64_t *word)
 {
     enum { DEBUG_REGISTERS = 848, USER_BYTES = 912 };
@@ -107,11 +147,9 @@ static long exchange_user_word(struct visit *v, uint64_t offset, uint64_t *word)
         return -EIO;
     if (offset < sizeof v->record.registers)
         return exchange(v, (char *)&v->record.registers + offset, word, sizeof *word);
-    if (v->writes && offset < DEBUG_REGISTERS)
-        return -EIO;
-    if (v->writes && *word)
-        return unsupported(ENOSPC, "debug register", (offset - DEBUG_REGISTERS) / sizeof *word);
-    return exchange(v, &(uint64_t){0}, word, sizeof *word);
+    if (offset >= DEBUG_REGISTERS)
+        return exchange_debug_register(v, (offset - DEBUG_REGISTERS) / sizeof *word, word);
+    return v->writes ? -EIO : exchange(v, &(uint64_t){0}, word, sizeof *word);
 }
 
 /* The part of the area that is left to software describes a signal frame in the record, and has XCR0 for a tracer. */

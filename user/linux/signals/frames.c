@@ -188,7 +188,7 @@ static bool enter_handler(int number, const struct linux_action *action, const s
     r->rsi = (uint64_t)&frame->info;
     r->rdx = (uint64_t)&frame->context;
     r->rax = 0;
-    r->rflags &= ~(uint64_t)(FLAG_DIRECTION | FLAG_TRAP);
+    r->rflags &= ~(uint64_t)(FLAG_DIRECTION | FLAG_TRAP | FLAG_RESUME);
     task.mask_is_temporary = false;
     signals_set_mask(task.mask | signal_set_from_linux(action->mask) |
                      (action->flags & LINUX_SA_NODEFER ? 0 : SIGNAL_BIT(number)));

@@ -6,7 +6,9 @@
 #include "../linux.h"
 
 #define FLAG_TRAP    0x100u
+#define FLAG_RESUME  0x10000u /* the next instruction passes its hardware breakpoint */
 #define VECTOR_DEBUG 1u
+#define VECTOR_TRAP  3u
 
 /* clang-format off */
 #define FOR_EACH_REGISTER(X) \

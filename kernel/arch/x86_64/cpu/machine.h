@@ -49,6 +49,7 @@ struct machine_cpu {
     bool waits_for_lock;           /* between flush_wait_begin() and _end(): cannot go on without the kernel lock */
     bool flush_asked;              /* it has not answered the current request */
     bool flush_owed;               /* flush everything when that wait is over; kernel lock held */
+    bool has_watchpoints;          /* see entry/watchpoints.c */
     uint64_t timer_deadline_ns;
     uint64_t ist_stacks[IST_COUNT]; /* lowest addresses */
     uint64_t boot_stack;            /* lowest address; the idle thread's later */

@@ -47,7 +47,7 @@ bool thread_registers_load(struct thread *t, const struct thread_registers *r)
     __builtin_memcpy_inline(f, r, GENERAL_BYTES);
     f->rip = rip;
     f->rsp = rsp;
-    f->rflags = RFLAGS_FIXED | RFLAGS_IF | (r->rflags & (USER_FLAGS | RFLAGS_TF));
+    f->rflags = RFLAGS_FIXED | RFLAGS_IF | (r->rflags & (USER_FLAGS | RFLAGS_TF | RFLAGS_RF));
     if (f->rcx != rip || f->r11 != f->rflags || (f->r11 & RFLAGS_TF)) /* sysret overwrites both, and traps at once */
         f->vector = 0;
     arch_thread_set_fs_base(&t->arch, fs_base);

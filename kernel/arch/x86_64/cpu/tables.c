@@ -37,6 +37,7 @@ static void fill_idt(void)
         idt[v] = (struct gate_entry){(uint16_t)address,         SELECTOR_KERNEL_CODE,      0, GATE_INTERRUPT,
                                      (uint16_t)(address >> 16), (uint32_t)(address >> 32), 0};
     }
+    idt[1].ist = IST_DOUBLE_FAULT; /* see trap_debug; a double fault never returns, so they can share it */
     idt[2].ist = IST_NMI;
     idt[8].ist = IST_DOUBLE_FAULT;
     idt[18].ist = IST_MACHINE_CHECK;

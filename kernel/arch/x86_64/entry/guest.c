@@ -3,9 +3,11 @@
 #include "guest.h"
 
 #include <abi/guest.h>
+#include <abi/traced.h>
 #include <kernel/process.h>
 
 #include "../cpu.h"
+#include "../cpu/machine.h"
 #include "../layout.h"
 
 static uint64_t own_ticks(const struct thread *t)
@@ -45,11 +47,15 @@ void guest_enter(struct thread *t, struct trap_frame *f)
         t->in_guest = true;
     else
         f->rax = E_BAD_POINTER;
+    if (unlikely(watchpoints_of(t->ipc)->control) && t->in_guest)
+        watchpoints_load(t);
     syscall_finish(f);
 }
 
 void guest_call(struct thread *t, struct trap_frame *f)
 {
+    if (unlikely(machine_this()->has_watchpoints))
+        watchpoints_unload(t);
     stop(t, GUEST_CALL);
     syscall_finish(f);
 }

@@ -1,4 +1,5 @@
 /* Exceptions and interrupts: who asked, and who answers. */
+#include <abi/traced.h>
 #include <kernel/debug.h>
 #include <kernel/lock.h>
 #include <kernel/process.h>
@@ -16,6 +17,7 @@
 #include "../layout.h"
 #include "../memory/flush.h"
 #include "../memory/paging.h"
+#include "guest.h"
 
 enum {
     DIVIDE = 0,
@@ -209,12 +211,16 @@ void trap_dispatch(struct trap_frame *f)
     bool user = from_user(f);
     if (features.smap)
         __asm__ volatile("clac" ::: "cc"); /* user mode may have set AC; a trap keeps it */
+    if (user && unlikely(machine_this()->has_watchpoints))
+        watchpoints_unload(thread_current());
     if (f->vector < EXCEPTIONS)
         exception(f);
     else
         interrupt(f);
     if (user)
         cpu_this()->counters[COUNTER_IRETS]++;
+    if (user && thread_current()->in_guest && unlikely(watchpoints_of(thread_current()->ipc)->control))
+        watchpoints_load(thread_current());
 }
 
 void trap_dispatch_paranoid(struct trap_frame *f)
@@ -224,6 +230,8 @@ void trap_dispatch_paranoid(struct trap_frame *f)
             arch_halt();
         return; /* some firmware sends stray ones */
     }
+    if (f->vector == DEBUG) /* user mode's, which a load of SS has delayed */
+        return;
     if (f->vector == MACHINE_CHECK)
         machine_check_panic(f);
     kernel_fault(f, cr2_read());

@@ -102,9 +102,18 @@ trap_entries:
 #define PUSHED_CS    (FRAME_CS - FRAME_VECTOR)
 #define PUSHED_BYTES (FRAME_BYTES - FRAME_VECTOR)
 
+/* A load of SS delays a debug trap by one instruction, so it can arrive in syscall_entry before that has a stack. It
+ * therefore has an IST stack, which a trap from user mode leaves for the thread's. */
 trap_debug:
     testb $3, PUSHED_CS(%rsp)
     jz trap_paranoid
+trap_debug_from_user:
+    swapgs
+    lfence
+    DIVERT trap_debug_from_user, trap_isolated, MEASURE_ISOLATION
+    pushq %rdi
+    jmp trap_to_thread_stack
+
 trap_common:
     testb $3, PUSHED_CS(%rsp)
     jz trap_fenced
@@ -134,6 +143,7 @@ trap_isolated:
     swapgs
     pushq %rdi
     LOAD_KERNEL_ROOT %rdi
+trap_to_thread_stack:
     movq %rsp, %rdi
     movq %gs:CPU_KERNEL_SP, %rsp
     .irp at, PUSHED_BYTES, 48, 40, 32, 24, 16, 8

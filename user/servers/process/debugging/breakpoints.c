@@ -3,6 +3,8 @@
  *
  * - A *breakpoint* is a write of at most a word to read-only memory that changes one byte, to the trap instruction.
  * - An entry lasts until that byte is changed again, or until either process ends.
+ * - They are removed before the tracees are released. The host of a thread that has met one then corrects its
+ * registers.
  * - A breakpoint beyond the limits is set, but not remembered. */
 #include "debuggers.h"
 
@@ -65,7 +67,7 @@ void breakpoints_process_ended(const struct child *c)
         const struct breakpoint *b = &breakpoints[i];
         if (b->debugger != c && b->process != c)
             continue;
-        if (b->process != c && child_is_between_traps(b->process, c) && is_in_place(b))
+        if (b->process != c && child_is_traced_by(b->process, c) && is_in_place(b))
             (void)child_write(b->process, b->address, &b->original, 1, true);
         breakpoints[i] = breakpoints[--count];
     }

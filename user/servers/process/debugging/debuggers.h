@@ -28,9 +28,8 @@ TRACING_HANDLER(read);
 TRACING_HANDLER(write);
 bool child_write(const struct child *c, uint64_t address, const void *from, uint64_t bytes, bool forced);
 
-/* tracees.c. The tracer traces it, and no thread is being stepped or has stopped at a trap. Such a thread may be in the
- * middle of an instruction, so without its breakpoints it could continue to a wrong result. */
-bool child_is_between_traps(const struct child *c, const struct child *tracer);
+/* tracees.c */
+bool child_is_traced_by(const struct child *c, const struct child *tracer);
 
 /* breakpoints.c */
 bool child_write_code(const struct child *debugger, const struct child *c, uint64_t address, const uint8_t *code,

@@ -122,6 +122,7 @@ static void forget(struct tracee *t)
 /* A signal that the tracer has not seen is delivered, because the host's call fails. */
 static void release(struct tracee *t)
 {
+    t->settings |= TRACE_ABANDONED;
     if (t->state == TRACEE_STOPPED && !t->is_unreported)
         resume(t, TRACE_DETACH, 0);
     else if (t->state == TRACEE_RUNNING)
@@ -211,18 +212,14 @@ bool tracees_stop_changed(const struct child *c)
     return tells_parent;
 }
 
-bool child_is_between_traps(const struct child *c, const struct child *tracer)
+bool child_is_traced_by(const struct child *c, const struct child *tracer)
 {
-    bool is_traced = false;
     for_each_tracee(t)
     {
-        if (t->process != c)
-            continue;
-        if (t->mode == TRACE_STEP || (t->state == TRACEE_STOPPED && t->code == (SIGNAL_TRAP | CODE_TRACED)))
-            return false;
-        is_traced |= t->tracer == tracer;
+        if (t->process == c && t->tracer == tracer)
+            return true;
     }
-    return is_traced;
+    return false;
 }
 
 void tracees_process_ended(const struct child *c)
