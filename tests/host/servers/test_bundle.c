@@ -1,5 +1,6 @@
 /* The bundle as a tree of directories. */
 #include <bundle/tree.h>
+#include <stdlib.h>
 #include <test/check.h>
 
 static struct {
@@ -44,9 +45,18 @@ static void expect_list(const char *path, const char *expected)
     CHECK_STRING(text, expected);
 }
 
-static void test_tree(void)
+static bool is_directory(const char *path)
 {
-    CHECK_EQUAL(set_up(), E_OK);
+    return bundle_tree_first(&fs, path + 1, strlen(path + 1)) && !bundle_tree_find(&fs, path);
+}
+
+static void add_index(void)
+{
+    bundle_tree_index(&fs, calloc(1, bundle_tree_index_bytes(&fs)));
+}
+
+static void check_tree(void)
+{
     expect_list("/", "bin/ share/ ");
     expect_list("/bin", "sh wc ");
     expect_list("/share", "text/ b ");
@@ -55,11 +65,20 @@ static void test_tree(void)
     CHECK(bundle_tree_find(&fs, "/bin/sh") != NULL);
     CHECK(bundle_tree_find(&fs, "/bin") == NULL && bundle_tree_find(&fs, "/kernel") == NULL &&
           bundle_tree_find(&fs, "/") == NULL);
-    CHECK(bundle_tree_is_directory(&fs, "/") && bundle_tree_is_directory(&fs, "/share/text"));
-    CHECK(!bundle_tree_is_directory(&fs, "/bin/sh") && !bundle_tree_is_directory(&fs, "/sym") &&
-          !bundle_tree_is_directory(&fs, "/bi"));
+    CHECK(is_directory("/bin") && is_directory("/share/text"));
+    CHECK(!is_directory("/bin/sh") && !is_directory("/sym") && !is_directory("/bi"));
+    CHECK(bundle_tree_first(&fs, "share", strlen("share")) == &image.parts[4]);
     CHECK(bundle_tree_inode(&fs, "/bin") != bundle_tree_inode(&fs, "/bin/sh"));
     CHECK(bundle_tree_inode(&fs, "/share") != bundle_tree_inode(&fs, "/share/text"));
+}
+
+static void test_tree(void)
+{
+    CHECK_EQUAL(set_up(), E_OK);
+    check_tree();
+    add_index();
+    check_tree();
+    free(fs.slots);
 }
 
 static void test_damage(void)
@@ -94,14 +113,19 @@ static void test_many_parts(void)
         large.parts[i].kind = BUNDLE_FILE;
     }
     CHECK_EQUAL(bundle_tree_init(&fs, &large, sizeof large), E_OK);
+    add_index();
     expect_list("/", "aa/ b/ ");
     CHECK(bundle_tree_find(&fs, "/b/65536") == &large.parts[COUNT - 1]);
     CHECK(bundle_tree_inode(&fs, "/aa") != bundle_tree_inode(&fs, "/b"));
     struct bundle_tree_entry entry;
     uint32_t listed = 0;
-    for (uint64_t position = 0; bundle_tree_entry(&fs, "/aa", &position, &entry);)
-        listed++;
+    for (uint64_t position = 0; bundle_tree_entry(&fs, "/aa", &position, &entry); listed++) {
+        char path[BUNDLE_NAME_MAX + sizeof "/aa/"];
+        snprintf(path, sizeof path, "/aa/%s", entry.name);
+        CHECK(bundle_tree_find(&fs, path) == &large.parts[listed]);
+    }
     CHECK_EQUAL(listed, COUNT - 1);
+    free(fs.slots);
 }
 
 int main(void)

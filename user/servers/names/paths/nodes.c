@@ -61,21 +61,21 @@ static err_t describe(const struct vfs *v, uint64_t id, struct vfs_node *node_ou
     return E_OK;
 }
 
-/* A directory has the first part that lies in it, so the search starts there. */
 static err_t lookup_in_bundle(const struct nodes *tree, const struct vfs_step *step, struct vfs_node *node_out)
 {
+    char name[BUNDLE_NAME_MAX];
     const uint64_t id = step->directory->id;
     const struct bundle_part *parts = tree->bundle->parts;
     const size_t start = id == VFS_ROOT ? 0 : bytes_of(id) + 1, end = start + step->bytes;
-    for (uint32_t i = part_of(id); end < BUNDLE_NAME_MAX && i < tree->bundle->count; i++) {
-        const char *name = parts[i].name;
-        if (name[start] == step->name[0] && (name[end] == '/' || !name[end]) && parts[i].kind == BUNDLE_FILE &&
-            memcmp(name + start, step->name, step->bytes) == 0 && memcmp(name, parts[part_of(id)].name, start) == 0) {
-            *node_out = describe_in_bundle(tree, bundle_id(i, end));
-            return E_OK;
-        }
-    }
-    return E_NO_ENTRY;
+    if (end >= BUNDLE_NAME_MAX)
+        return E_NO_ENTRY;
+    memcpy(name, parts[part_of(id)].name, start);
+    memcpy(name + start, step->name, step->bytes);
+    const struct bundle_part *first = bundle_tree_first(tree->bundle, name, end);
+    if (!first)
+        return E_NO_ENTRY;
+    *node_out = describe_in_bundle(tree, bundle_id((uint32_t)(first - parts), end));
+    return E_OK;
 }
 
 static err_t lookup(const struct vfs *v, const struct vfs_step *step, struct vfs_node *node_out)
@@ -92,14 +92,11 @@ static uint64_t parent_in_bundle(const struct nodes *tree, uint64_t id)
 {
     const struct bundle_part *parts = tree->bundle->parts;
     size_t bytes = bytes_of(id);
-    uint32_t first = 0;
     while (bytes && parts[part_of(id)].name[--bytes] != '/')
         continue;
     if (!bytes)
         return VFS_ROOT;
-    while (parts[first].kind != BUNDLE_FILE || memcmp(parts[first].name, parts[part_of(id)].name, bytes + 1) != 0)
-        first++;
-    return bundle_id(first, bytes);
+    return bundle_id((uint32_t)(bundle_tree_first(tree->bundle, parts[part_of(id)].name, bytes) - parts), bytes);
 }
 
 /* An image has a /tmp of its own above /tmp/.jobs. */

@@ -17,6 +17,10 @@ static void make_bundle(void)
     if (os_memory_attach(os_startup_handle(STARTUP_BUNDLE), VM_READ, &memory) != E_OK ||
         bundle_tree_init(&bundle, memory.at, memory.bytes) != E_OK)
         os_panic("names: the boot bundle cannot be read");
+    void *slots;
+    if (os_pages(bundle_tree_index_bytes(&bundle), &slots) != E_OK)
+        os_panic("names: no memory for the index of the boot bundle");
+    bundle_tree_index(&bundle, slots);
 }
 
 /* Arguments: PATH=SERVICE for each service that programs may reach by a path. */
