@@ -19,11 +19,13 @@ look)
     until [ "$(readlink "$proc/exe")" = "$folder/napper" ] && grep -q libc "$proc/maps"; do sleep 0.2; done
     same() { [ "$(md5sum <"$1")" = "$(md5sum <"$2")" ] && echo same; }
     echo links "$(readlink "$proc/root" "$proc/cwd" "$proc/fd/7" "$proc/fd/8" | tr '\n' ' ')"
+    # shellcheck disable=SC2046 # it joins the lines
     echo notes $(cat "$proc/root$folder/link" "$proc/cwd/inner/../link" "$proc/fd/7" "$proc/fd/8/note" "$proc/root/../$folder/link")
     echo exe "$(same "$proc/exe" /bin/sleep)" fd "$(same "$proc/fd/6" /bin/sleep)"
     for path in $(grep -o "$folder/.*" "$proc/maps" | sort -u); do
         echo mapped "$path" "$(head -c4 "$proc/root$path" | tail -c3)"
     done
+    # shellcheck disable=SC2046 # it joins the lines
     echo tree $(find "$proc/cwd/" -mindepth 1 -printf '%P\n' | sort)
     echo mounts "$(cat "$proc/root/proc/sys/kernel/ostype")" "$(stat -c %F "$proc/root/dev/null")"
     echo new >"$proc/cwd/made" && mv "$proc/cwd/made" "$proc/fd/8/" && cat "$proc/cwd/inner/made" && rm "$proc/cwd/inner/made"
