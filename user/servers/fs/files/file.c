@@ -136,6 +136,17 @@ uint64_t file_size(const struct file *file, const struct inode *committed)
     return larger(committed->fields.bytes + file->appended.bytes, file->end);
 }
 
+/* Blocks. The time in the queue does not count towards the deadline, and a pause at the front would delay the others.
+ */
+static void await_front(struct file *file, struct queue_place *place, struct retry *retry)
+{
+    const uint64_t began_at = host_now();
+    if (!queues_await_front(file->fs, place, file->id) || !place->keeper)
+        return;
+    retry->deadline += host_now() - began_at;
+    retry->attempts = 0;
+}
+
 /* One conflict shows no rival, since the inode may have been old. After the second, the change queues. */
 static err_t repeat(struct file *file, struct queue_place *place, err_t (*attempt)(struct file *, void *),
                     void *context)
@@ -148,8 +159,8 @@ static err_t repeat(struct file *file, struct queue_place *place, err_t (*attemp
         uint64_t version = file->inode.value->history.version;
         if (err == E_AGAIN && retry.attempts)
             return err;
-        if (err == E_CONFLICT && retry.attempts && queues_await_front(file->fs, place, file->id))
-            retry = retry_for(CONTENTION_PATIENCE);
+        if (err == E_CONFLICT && retry.attempts)
+            await_front(file, place, &retry);
         if (!retry_again(&retry))
             return E_IO;
         TRY(file_refresh(file));
