@@ -57,14 +57,15 @@
 #define LEVEL_LEASE_RESERVE  7u /* a full lock table still grants the leases of file servers */
 
 /* Not yet released. */
-#define LEVEL_JOINT_COMMITS   8u /* a file server commits the blocks that other servers wrote to a file */
-#define LEVEL_WRITE_PERMITS   8u /* an inode names the arbiter that orders the writes of several nodes */
-#define LEVEL_LONG_CHAINS     8u /* an installed certificate and its chain are stored in parts */
-#define LEVEL_AUTHORITY_SCOPE 8u /* the TLS authority is restricted to the cluster's names */
-#define LEVEL_HISTORY_INDEX   8u /* the job history has an index, and is expired in steps; ages 2 */
-#define LEVEL_SHARES          8u /* no account takes the last part of a table */
-#define LEVEL_SLICED_RELEASE  8u /* the locks and keys of a process that has ended are released in slices */
-#define LEVEL_MANY_NODES      8u /* node numbers above NODES_MAX */
-#define LEVEL_MOUNTS          8u /* of NFS exports */
-#define LEVEL_SITE_IDS        8u /* of accounts and groups */
-#define LEVEL_MAIL            8u /* a job's specification says who gets mail about it */
+#define LEVEL_JOINT_COMMITS    8u /* a file server commits the blocks that other servers wrote to a file */
+#define LEVEL_WRITE_PERMITS    8u /* an inode names the arbiter that orders the writes of several nodes */
+#define LEVEL_LONG_CHAINS      8u /* an installed certificate and its chain are stored in parts */
+#define LEVEL_AUTHORITY_SCOPE  8u /* the TLS authority is restricted to the cluster's names */
+#define LEVEL_HISTORY_INDEX    8u /* the job history has an index, and is expired in steps; ages 2 */
+#define LEVEL_SHARES           8u /* no account takes the last part of a table */
+#define LEVEL_SLICED_RELEASE   8u /* the locks and keys of a process that has ended are released in slices */
+#define LEVEL_MANY_NODES       8u /* node numbers above NODES_MAX */
+#define LEVEL_MOUNTS           8u /* of NFS exports */
+#define LEVEL_SITE_IDS         8u /* of accounts and groups */
+#define LEVEL_MAIL             8u /* a job's specification says who gets mail about it */
+#define LEVEL_PARTITION_GROUPS 8u /* a partition lists groups */
