@@ -13,7 +13,7 @@ import sys
 import tempfile
 import uuid
 import zlib
-from collections.abc import Generator
+from collections.abc import Callable, Generator
 from pathlib import Path
 
 from shoalcluster import paths
@@ -27,6 +27,7 @@ FILES = "/shoal/bin"  # where the command finds the files that it was given
 MEMORY_MIB = 2048
 SILENCE_S = 120
 ENVIRONMENT = "env -i PATH=/usr/sbin:/usr/bin:/sbin:/bin HOME=/tmp LANG=C.UTF-8"
+NIC = ["-netdev", "hubport,id=net,hubid=0", "-device", "virtio-net-pci,netdev=net,romfile="]  # a cluster needs one
 SHOAL_SCRIPT = """for try in 1 2 3 4 5; do touch /data/ready && break; done
 image import root /bin/root.img && cd / && image run root {command} </dev/null 2>&1 | cat
 sleep 1
@@ -38,7 +39,7 @@ for module in /modules/*; do insmod "$module"; done
 mkdir /lower /layer /new
 mount -t erofs -o loop,ro /root.erofs /lower && mount -t tmpfs layer /layer && mkdir /layer/upper /layer/work
 mount -t overlay -o lowerdir=/lower,upperdir=/layer/upper,workdir=/layer/work root /new && cd /new
-mkdir -p dev proc sys tmp shoal && cp -r /files shoal/bin
+mkdir -p data dev proc sys tmp shoal && cp -r /files shoal/bin
 mount -t devtmpfs dev dev && mkdir dev/pts dev/shm && ln -s /proc/self/fd dev/fd
 mount -t devpts pts dev/pts; mount -t tmpfs shm dev/shm; mount -t tmpfs tmp tmp; mount -t proc proc proc; mount -t sysfs sys sys
 ip link set lo up; hostname node1; printf '127.0.0.1 localhost node1\\n::1 localhost\\n' >etc/hosts
@@ -55,7 +56,7 @@ def write_file_system(image: Path, target: Path) -> None:
         out.writelines(zlib.decompress(data[start:end]) for start, end in zip((table + 8 * count, *ends), ends))
 
 
-def boot_shoal(work: Path, image: Path, files: list[Path], command: str) -> list[str | Path]:
+def boot_shoal(work: Path, image: Path, files: list[Path], command: str, options: str = "") -> list[str | Path]:
     build = Path(paths.build_folder())
     (work / "start").write_text(SHOAL_SCRIPT.format(command=command))
     added = [f"--file=bin/root.img={image}", *(f"--file=bin/{path.name}={path}" for path in (work / "start", *files))]
@@ -64,8 +65,8 @@ def boot_shoal(work: Path, image: Path, files: list[Path], command: str) -> list
     machine = uuid.uuid4()
     return ["-kernel", build / "kernel.elf", "-initrd", work / "shoal.img", "-uuid", str(machine),
             "-fw_cfg", f"name=opt/shoal/key,string={secrets.token_hex(16)}",
-            "-netdev", "hubport,id=net,hubid=0", "-device", "virtio-net-pci,netdev=net,romfile=",  # a cluster needs a NIC
-            "-append", f"panic=exit;disk=none;cluster=alone;voters={machine};genesis=yes;address=10.0.0.1/24;run=sh /bin/start"]
+            "-append",
+            f"{options}panic=exit;disk=none;cluster=alone;voters={machine};genesis=yes;address=10.0.0.1/24;run=sh /bin/start"]
 
 
 def linux_archive(work: Path, image: Path, files: list[Path], script: str) -> Path:
@@ -80,12 +81,13 @@ def linux_archive(work: Path, image: Path, files: list[Path], script: str) -> Pa
     return Path(archive)
 
 
-def boot_linux(work: Path, image: Path, files: list[Path], command: str) -> list[str | Path]:
+def boot_linux(work: Path, image: Path, files: list[Path], command: str,
+               options: str = "console=ttyS0 quiet panic=-1") -> list[str | Path]:
     archive = linux_archive(work, image, files, f"chroot . {command} </dev/null 2>&1 | cat\nsleep 1\nreboot -f\n")
-    return ["-kernel", linux_image.kernel(), "-initrd", archive, "-append", "console=ttyS0 quiet panic=-1"]
+    return ["-kernel", linux_image.kernel(), "-initrd", archive, "-append", options]
 
 
-SYSTEMS = {"Shoal": boot_shoal, "Linux": boot_linux}
+SYSTEMS: dict[str, Callable[..., list[str | Path]]] = {"Shoal": boot_shoal, "Linux": boot_linux}
 
 
 def cpu_s(pid: int) -> float:
@@ -115,7 +117,7 @@ def console_lines(system: str, image: Path, files: list[Path], command: str, shi
     with tempfile.TemporaryDirectory(prefix="shoal-guest-") as work, contextlib.ExitStack() as stack:
         qemu = stack.enter_context(subprocess.Popen(
             [QEMU, "-machine", "q35", "-cpu", "max", "-accel", "tcg", "-m", str(MEMORY_MIB), "-nodefaults", "-display", "none",
-             "-serial", "stdio", "-no-reboot", *counting, *DEBUG_EXIT,
+             "-serial", "stdio", "-no-reboot", *counting, *DEBUG_EXIT, *(NIC if system == "Shoal" else []),
              *SYSTEMS[system](Path(work), image, files, f"{ENVIRONMENT} {command}")],
             stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, preexec_fn=die_with_parent))
         stack.callback(qemu.kill)

@@ -164,8 +164,8 @@ $(BUILD)/bench-size/size-request: $(addprefix tests/bench/linux/,grpc.c grpc.h p
 
 BENCH_TARGETS += bench-size
 .PHONY: bench-size
-bench-size: setup-bench build $(SIZE_FILES)
-	@PYTHONPATH=tools $(PYTHON) -m shoalbench.size $(SIZE_ARGS)
+bench-size: setup-test setup-bench build $(SIZE_FILES)
+	@PYTHONPATH=tools:tests/system/support $(PYTHON) -m shoalbench.size $(SIZE_ARGS)
 system-needs: $(SIZE_FILES)
 
 BENCH_TARGETS += bench-archives

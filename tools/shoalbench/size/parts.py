@@ -8,6 +8,7 @@ from . import flushes, iperf3, peer_files
 from .consensus import raft
 from .counter import Cost
 from .events import events
+from .full_node import full
 from .machines import LIMIT_S, CountedCluster, Machines
 from .report import Row, number, show_cost, show_costs
 from .requests import requests, servers
@@ -82,7 +83,7 @@ def calls(bench: Bench) -> list[Row]:
     return [Row("Cores that page faults can fill", shoal["page fault"].cores(), "at least", 64),
             Row("Cores that futexes can fill", futexes, "at least", 64),
             Row("Cores that pipes can fill", shoal[pipe].cores(), "at least", 16),
-            Row("Cores that reads of /tmp can fill", shoal["/tmp read of 64 KiB"].cores(), "at least", 16),
+            Row("Cores that reads of /tmp can fill", shoal["/tmp read of 64 KiB"].cores(), "at least", 64),
             Row(pipe, shoal[pipe].instructions, "at most", 5000, linux.get(pipe)),
             Row("stat in /tmp", shoal["/tmp stat"].instructions, "ratio at most", 1, linux.get("/tmp stat"))]
 
@@ -295,6 +296,6 @@ def moosefs(bench: Bench) -> list[Row]:
 
 
 # In the order in which they run: the last three would add to what the repair copies.
-PARTS = {part.__name__: part for part in (calls, cpus, big, boot, tcp, offloads, crowd, loopback, events, losses, window, iperf,
-                                          requests, servers,
+PARTS = {part.__name__: part for part in (calls, full, cpus, big, boot, tcp, offloads, crowd, loopback, events, losses, window,
+                                          iperf, requests, servers,
                                           small, raft, pipe, idle, moosefs, write, read, scrub, repair, random, tree, stores)}
