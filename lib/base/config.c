@@ -580,18 +580,6 @@ const char *config_value(const struct config *c, const char *key)
     return k ? c->values[k - keys] : NULL;
 }
 
-uint32_t config_line(const struct config *c, const char *key)
-{
-    const struct key *k = find_key((struct piece){key, strlen(key)});
-    return k ? c->lines[k - keys] : 0;
-}
-
-uint32_t config_replaced_line(const struct config *c, const char *key)
-{
-    const struct key *k = find_key((struct piece){key, strlen(key)});
-    return k ? c->replaced[k - keys] : 0;
-}
-
 bool config_at(const struct config *c, uint32_t place, const char **key_out, const char **value_out)
 {
     if (place >= KEY_COUNT)

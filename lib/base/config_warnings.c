@@ -3,6 +3,26 @@
 #include <base/config.h>
 #include <base/mem.h>
 
+/* `lines` has one for each key. */
+static uint32_t line_in(const struct config *c, const uint32_t *lines, const char *key)
+{
+    const char *name, *value;
+    for (uint32_t place = 0; config_at(c, place, &name, &value); place++)
+        if (strcmp(name, key) == 0)
+            return lines[place];
+    return 0;
+}
+
+uint32_t config_line(const struct config *c, const char *key)
+{
+    return line_in(c, c->lines, key);
+}
+
+uint32_t config_replaced_line(const struct config *c, const char *key)
+{
+    return line_in(c, c->replaced, key);
+}
+
 static uint32_t take_number(const char **at)
 {
     uint32_t value = 0;
