@@ -7,3 +7,10 @@ op begin 1 "As file.read, but the `count` bytes from `position` on are at `at` i
   out u64 at
   out u32 count
   fail E_NOT_SUPPORTED
+
+op stand 2 "A standing grant (REPLY_GRANT) for the file's first `end` bytes, which begin at `at`. It lasts until one of them changes. The file has `bytes`, and its own position stays. Optional"
+  out u64 at
+  out u64 end
+  out u64 bytes
+  out u64 position
+  fail E_NOT_SUPPORTED

@@ -78,3 +78,17 @@ op visit 45 "A root of the layer that has `file`, which is a root or an open fil
   in  handle names
   out handle root
   fail E_ACCESS, E_FULL, E_NO_MEMORY
+
+op known_paths 46 "On a root: a standing grant for its image's cache, with the layer's struct known_changes (abi/known_paths.h). Optional"
+  out u64 table_at
+  out u64 buckets
+  out u64 inode_base
+  out u32 user
+  out bytes changes[512]
+  fail E_NOT_SUPPORTED
+
+op open_known 47 "On a root: open for reading the image's regular file `inode`, which was known at `path`. It may have been moved or removed since"
+  in  u32 inode
+  in  string path[240]
+  out handle file
+  fail E_INVALID, E_FULL, E_NO_MEMORY

@@ -1,4 +1,5 @@
-/* A grant lets a server's caller copy from a MEMORY_FILE once, without a handle.
+/* A grant lets a server's caller copy from a MEMORY_FILE or a cache without a handle. An ordinary grant ends with
+ * its first copy. A *standing* one lasts, and its copies only share the kernel lock.
  *
  * - A thread has at most one. It holds no reference, so it keeps no page and is no user of the Memory.
  * - A recall ends all grants of a Memory and waits for the copies in flight. So a copy that succeeds has seen nothing
@@ -6,6 +7,7 @@
  * - Neither PROCESS_CLONE nor a checkpoint carries a grant over. */
 #include <kernel/memory.h>
 #include <kernel/sched.h>
+#include <kernel/syscall.h>
 
 void grant_end(struct thread *t)
 {
@@ -14,9 +16,10 @@ void grant_end(struct thread *t)
     t->granted = NULL;
 }
 
-void grant_begin(struct thread *t, struct memory *m)
+void grant_begin(struct thread *t, struct memory *m, bool stands)
 {
     grant_end(t);
+    t->grant_stands = stands;
     t->granted = m;
     list_append(&m->grantees, &t->grant_node);
 }
@@ -40,5 +43,17 @@ err_t grant_copy(struct memory_copy *copy)
         err = t->granted && !(t->pending & THREAD_DYING) ? memory_copy_step(t->granted, copy) : E_GONE;
     }
     grant_end(t);
+    return err;
+}
+
+/* Inlined, it would give every system call a canary. */
+__attribute__((noinline)) err_t sys_read_standing(struct trap_frame *f)
+{
+    const struct thread *t = thread_current();
+    struct memory_copy copy = {.offset = f->rsi, .user = f->rdx, .bytes = f->r10, .to_user = true};
+    if (!t->granted || !t->grant_stands)
+        return E_BAD_HANDLE;
+    const err_t err = memory_copy_step(t->granted, &copy);
+    f->rdx = copy.done;
     return err;
 }

@@ -4,6 +4,7 @@
  *   ends the run, and its rest is copied under the lock.
  * - The Memory counts the copies under way. Whoever frees or shares a frame, seals the Memory or ends a call that has
  *   lent it calls memory_await_copies() first. A copy ends without the lock, so that wait is short. */
+#include <kernel/lock.h>
 #include <kernel/mm.h>
 
 #include "vm_local.h"
@@ -47,6 +48,7 @@ static uint64_t piece_bytes(const struct memory_copy *copy)
     return smaller(copy->bytes - copy->done, PAGE_BYTES - (copy->offset + copy->done) % PAGE_BYTES);
 }
 
+/* Returns without the kernel lock. */
 static void copy_run(struct memory *m, struct memory_copy *copy, const uint64_t *frames, uint64_t count)
 {
     __atomic_fetch_add(&m->copies, 1, __ATOMIC_RELAXED);
@@ -58,7 +60,6 @@ static void copy_run(struct memory *m, struct memory_copy *copy, const uint64_t 
         copy->done += copy->has_faulted ? 0 : n;
     }
     __atomic_fetch_sub(&m->copies, 1, __ATOMIC_RELEASE);
-    kernel_lock();
 }
 
 err_t memory_copy_step(struct memory *m, struct memory_copy *copy)
@@ -68,11 +69,17 @@ err_t memory_copy_step(struct memory *m, struct memory_copy *copy)
     const uint64_t first = (copy->offset + copy->done) / PAGE_BYTES;
     const uint64_t pages = smaller(STEP_PAGES, (copy->offset + copy->bytes + PAGE_BYTES - 1) / PAGE_BYTES - first);
     uint64_t frames[STEP_PAGES];
+    if (kernel_is_shared()) {
+        copy_run(m, copy, frames, memory_own_frames(m, first, frames, pages));
+        kernel_share();
+        return E_OK;
+    }
     const uint64_t run =
         pages < RUN_LEAST_PAGES || copy->has_faulted ? 0 : find_run(m, first, frames, pages, copy->to_user);
     copy->has_faulted = false;
     if (run >= RUN_LEAST_PAGES) {
         copy_run(m, copy, frames, run);
+        kernel_lock();
         return E_OK;
     }
     for (uint64_t i = 0; i < pages && copy->done < copy->bytes; i++) {

@@ -39,9 +39,9 @@ err_t control_REPLY_GRANT(struct control *c)
     if (!call || !call->thread)
         return call ? E_NODE_BOUND : E_GONE;
     const err_t err = handle_object(c->self, c->a, OBJECT_MEMORY, RIGHT_READ | RIGHT_TRANSFER, &m);
-    if (err != E_OK || !(m->flags & MEMORY_FILE))
+    if (err != E_OK || !(m->flags & MEMORY_FILE || m->pager))
         return err != E_OK ? err : E_NOT_SUPPORTED;
-    grant_begin(call->thread, m);
+    grant_begin(call->thread, m, c->b != 0);
     return E_OK;
 }
 

@@ -8,6 +8,7 @@
 #include <sys/types.h>
 
 #include "files/io/pipe_end.h"
+#include "files/io/position.h"
 #include "net/viewer.h"
 
 #define FDS_MAX        65536 /* as many as a process can have handles */
@@ -33,15 +34,20 @@ int libc_result(err_t err);
 struct open_file {
     uint32_t refs;
     handle_t handle;
-    uint32_t kind;               /* enum file_kind; 0: inherited, not asked yet */
-    int flags;                   /* O_ACCMODE | O_APPEND | O_NONBLOCK */
-    uint32_t device;             /* enum file_device; 0: not known */
-    bool uncommitted;            /* written since the last sync */
-    bool lost_input;             /* what was read ahead could not be given back, so its position is wrong */
-    bool short_input;            /* a socket whose last message would have fitted inline */
-    bool lacks_rings;            /* a socket whose server rejects SOCKET_MAY_SHARE */
-    uint32_t read_in_a_row;      /* bytes since anything else was done with it */
-    int32_t direct_credit;       /* see direct_read_credit */
+    uint32_t kind;            /* enum file_kind; 0: inherited, not asked yet */
+    int flags;                /* O_ACCMODE | O_APPEND | O_NONBLOCK */
+    struct known_file *known; /* if it began without a handle; see known_paths.h */
+    uint32_t device;          /* enum file_device; 0: not known */
+    bool uncommitted;         /* written since the last sync */
+    bool lost_input;          /* what was read ahead could not be given back, so its position is wrong */
+    bool short_input;         /* a socket whose last message would have fitted inline */
+    bool lacks_rings;         /* a socket whose server rejects SOCKET_MAY_SHARE */
+    bool is_large;            /* see direct_read_credit */
+    uint32_t read_in_a_row;   /* bytes since anything else was done with it */
+    int32_t direct_credit;    /* see direct_read_credit */
+    int32_t standing_pause;   /* see direct_read_ask */
+    uint64_t serial;          /* unique in the process */
+    struct file_position position;
     struct signal_file *signals; /* if it is a signalfd */
     struct read_ahead *ahead;
     struct epoll *epoll;     /* if it is an epoll instance */
@@ -59,11 +65,20 @@ bool fd_available(void);
 struct open_file *file_of(int fd);
 /* The same, but O_PATH gives EBADF too. */
 struct open_file *file_for_io(int fd);
-/* As file_of, but a read-ahead goes on. */
+/* As file_of, but a read-ahead goes on and a held position stays. */
 struct open_file *file_for_reading(int fd);
 void file_release(struct open_file *file);
+/* Whether it is known to be one without a message. */
+bool libc_fd_is_regular(int fd);
+/* As shoal_fd_handle, for a caller that passes the handle to no other process. */
+handle_t libc_fd_handle(int fd);
+/* Blocks. Before fork, and afterwards in the child: no open file is private any more. */
+void libc_fd_share_all(void);
+void libc_fd_forked(void);
 /* A descriptor for a new open file, at least `lowest`; takes the handle over, also on failure (-1 and errno). */
 int fd_open(handle_t handle, uint32_t kind, int flags, int lowest);
+/* The same for a known file, which it takes over. */
+int fd_open_known(struct known_file *known, int flags);
 uint32_t file_kind(struct open_file *file);
 bool fd_closes_on_exec(int fd);
 void fd_set_close_on_exec(int fd, bool on);

@@ -8,7 +8,8 @@ MUSL_INCLUDE := -isystem $(MUSL_TREE)/include
 
 LIBC_SOURCES := $(wildcard user/libc/*.[cS] user/libc/*/*.[cS] user/libc/files/*/*.c)
 $(eval $(call USER_ARCHIVE,libshoal.a,$(LIBC_SOURCES),\
-  -iquote user/libc $(USER_INCLUDE_C) $(MUSL_INCLUDE) $(USER_INCLUDE_OS),$(IDL_STAMP) $(NEWLIB_STAMP) $(MUSL_TREE).stamp))
+  -iquote user/libc $(USER_INCLUDE_C) $(MUSL_INCLUDE) $(USER_INCLUDE_OS) -isystem $(THIRD)/xxhash/src,\
+  $(IDL_STAMP) $(NEWLIB_STAMP) $(MUSL_TREE).stamp $(THIRD)/xxhash/src.stamp))
 $(call user_objs,$(wildcard user/libc/stdio/*.c)): $(MUSL_TREE).stamp
 build: $(USER)/libshoal.a
 

@@ -59,6 +59,10 @@ enum ipc_kernel_op {
 
 enum ipc_lend { IPC_LEND_IN = 1 /* server reads */, IPC_LEND_OUT = 2 /* server writes */ };
 
+/* As the direction of memory_rw: reads from the thread's standing grant (REPLY_GRANT), and ignores the handle. It
+ * copies only pages that are resident on both sides, and only some, so it may succeed with fewer bytes or none. */
+#define IPC_READ_STANDING 4u
+
 /* Two pages, mapped read-write in the thread's process, at an address it chose or was given. The kernel reads it once
  * per send and never trusts it to stay the same. */
 struct ipc_buffer {

@@ -25,6 +25,12 @@ struct shown_file {
     uint32_t kind, flags; /* the C library's O_* */
 };
 
+/* Without a handle, the file is one of the program's image (abi/known_paths.h). */
+struct shown_known_file {
+    struct shown_file file;
+    uint64_t path; /* the address of KNOWN_PATH_BYTES + 1 bytes */
+};
+
 struct shown_mappings {
     uint64_t address, count; /* struct shown_mapping, sorted and disjoint */
 };

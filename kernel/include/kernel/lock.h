@@ -4,7 +4,8 @@
  *    made or freed while it is shared, and what only holders change stands still. A sharer changes only:
  *      - its own CPU, with its ready queues, its timers, and the threads that run, queue or last ran there;
  *      - what a leaf lock guards;
- *      - single words, with the atomic operations below: empty page-table entries and the clocks of shares.
+ *      - single words, with the atomic operations below: empty page-table entries, the clocks of shares, and a
+ *        Memory's count of copies.
  *    A sharer that needs more calls kernel_upgrade(). What sharers have put off is done before the next holder starts,
  *    so a holder always finds exact counts and no thread between two CPUs.
  * 2. One leaf lock: that of a futex bucket or of a CPU's mail. Never two, and none across a switch or an upgrade.

@@ -77,14 +77,15 @@ struct memory_copy {
     bool to_user;
     bool has_faulted; /* in the last step */
 };
-/* Does a bounded part of it. Others may have had the lock afterwards, but `m` is not used after them. */
+/* Does a bounded part of it. Others may have had the lock afterwards, but `m` is not used after them. A sharer of
+ * the lock stops at the first page that is missing on either side. */
 err_t memory_copy_step(struct memory *m, struct memory_copy *copy);
 static inline void memory_await_copies(const struct memory *m)
 {
     while (__atomic_load_n(&m->copies, __ATOMIC_ACQUIRE))
         arch_relax();
 }
-void grant_begin(struct thread *t, struct memory *m);
+void grant_begin(struct thread *t, struct memory *m, bool stands);
 void grant_end(struct thread *t);
 void grants_recall(struct memory *m);
 err_t grant_copy(struct memory_copy *copy); /* uses up the current thread's; breathes */

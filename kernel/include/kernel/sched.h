@@ -81,7 +81,7 @@ struct thread {
     struct memory *granted; /* see mm/grant.c */
     struct list grant_node;
     uint64_t missed_page; /* its address, for pager_await(); 0: none */
-    bool missed_store;
+    bool missed_store, grant_stands;
     uint32_t wakeups, preemptions; /* a direct switch between a caller and its server is neither */
 };
 

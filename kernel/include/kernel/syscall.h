@@ -25,6 +25,7 @@ err_t sys_vm_map(struct trap_frame *f);
 err_t sys_vm_unmap(struct trap_frame *f);
 err_t sys_vm_protect(struct trap_frame *f);
 err_t sys_memory_rw(struct trap_frame *f);
+err_t sys_read_standing(struct trap_frame *f); /* as a sharer */
 err_t sys_exit(struct trap_frame *f);
 err_t sys_clock(struct trap_frame *f);
 

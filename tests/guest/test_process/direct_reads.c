@@ -1,6 +1,9 @@
 /* Files in /tmp that are so large that their readers copy the bytes themselves. */
 #include "test.h"
 
+#include <pthread.h>
+#include <sys/inotify.h>
+#include <sys/socket.h>
 #include <sys/statvfs.h>
 #ifdef __shoal__
 #include <idl/direct_read.h>
@@ -78,6 +81,110 @@ static void direct_reads_share_an_offset(void)
         CHECK(shared[i] == 4);
 }
 
+/* So many small reads that the process holds the position, and copies without asking. */
+static int busy_reader(void)
+{
+    const int reader = open("file", O_RDONLY);
+    for (int i = 0; i < BLOCK / PAGE; i++)
+        CHECK(read(reader, got, PAGE) == PAGE && is_all(got, PAGE, 1));
+    return reader;
+}
+
+static void busy_reader_sees_each_change(void)
+{
+    begin();
+    const int reader = busy_reader();
+    put_block(1, 77);
+    CHECK(read(reader, got, 10) == 10 && is_all(got, 10, 77) && lseek(reader, 0, SEEK_CUR) == BLOCK + 10);
+    CHECK(lseek(reader, BYTES - 2, SEEK_SET) == BYTES - 2 && read(reader, got, PAGE) == 2 && read(reader, got, 1) == 0);
+    CHECK(pwrite(file, "abc", 3, BYTES) == 3 && read(reader, got, PAGE) == 3 && memcmp(got, "abc", 3) == 0);
+    CHECK(lseek(reader, BLOCK, SEEK_SET) == BLOCK && ftruncate(file, BLOCK + 5) == 0 && read(reader, got, PAGE) == 5);
+    FAILS(lseek(reader, -2 * BLOCK, SEEK_CUR), EINVAL);
+    CHECK(lseek(reader, 0, SEEK_CUR) == BLOCK + 5 && lseek(reader, -1, SEEK_END) == BLOCK + 4);
+}
+
+static void busy_reader_writes_at_its_position(void)
+{
+    begin();
+    CHECK(lseek(file, 0, SEEK_SET) == 0);
+    for (int i = 0; i < 100; i++)
+        CHECK(read(file, got, 10) == 10);
+    CHECK(write(file, "x", 1) == 1 && pread(file, got, 3, 999) == 3 && memcmp(got, "\1x\1", 3) == 0);
+    CHECK(lseek(file, 0, SEEK_CUR) == 1001);
+}
+
+static void read_second_block(void)
+{
+    for (int i = 0; i < BLOCK / PAGE; i++)
+        CHECK(read(file, got, PAGE) == PAGE && is_all(got, PAGE, 2));
+}
+
+static void busy_reader_shares_its_position(void)
+{
+    begin();
+    file = busy_reader();
+    CHECK(status_of(in_child(read_second_block), 0) == 0);
+    for (int i = 0; i < BLOCK / PAGE; i++)
+        CHECK(read(file, got, PAGE) == PAGE && is_all(got, PAGE, 3));
+    const int reader = busy_reader(), copy = dup(reader);
+    CHECK(read(copy, got, BLOCK) == BLOCK && got[0] == 2 && read(reader, got, 1) == 1 && got[0] == 3);
+}
+
+static void busy_reader_passes_its_position(void)
+{
+    int ends[2], passed;
+    _Alignas(struct cmsghdr) char space[CMSG_SPACE(sizeof passed)];
+    struct msghdr m = {
+        .msg_iov = &(struct iovec){got, 1}, .msg_iovlen = 1, .msg_control = space, .msg_controllen = sizeof space};
+    begin();
+    const int reader = busy_reader();
+    *CMSG_FIRSTHDR(&m) =
+        (struct cmsghdr){.cmsg_len = CMSG_LEN(sizeof reader), .cmsg_level = SOL_SOCKET, .cmsg_type = SCM_RIGHTS};
+    memcpy(CMSG_DATA(CMSG_FIRSTHDR(&m)), &reader, sizeof reader);
+    CHECK(socketpair(AF_UNIX, SOCK_STREAM, 0, ends) == 0 && sendmsg(ends[0], &m, 0) == 1);
+    CHECK(recvmsg(ends[1], &m, 0) == 1);
+    memcpy(&passed, CMSG_DATA(CMSG_FIRSTHDR(&m)), sizeof passed);
+    file = reader;
+    read_second_block();
+    CHECK(lseek(passed, 0, SEEK_CUR) == 2 * BLOCK);
+}
+
+static void *count_pages(void *unused)
+{
+    unsigned char page[PAGE];
+    for (int n = 0; read(file, page, PAGE) == PAGE; n++) {
+        CHECK(is_all(page, PAGE, page[0]));
+        __atomic_fetch_add(&shared[page[0]], 1, __ATOMIC_RELAXED);
+        CHECK(n % 50 || fcntl(file, F_GETFL) >= 0);
+    }
+    return NULL;
+}
+
+static void busy_threads_read_each_byte_once(void)
+{
+    pthread_t threads[3];
+    begin();
+    file = busy_reader();
+    for (int i = 0; i < 3; i++)
+        CHECK(pthread_create(&threads[i], NULL, count_pages, NULL) == 0);
+    for (int i = 0; i < 3; i++)
+        CHECK(pthread_join(threads[i], NULL) == 0);
+    for (int i = 2; i <= BLOCKS; i++)
+        CHECK(shared[i] == BLOCK / PAGE);
+}
+
+static void new_watch_sees_a_busy_reader(void)
+{
+    static const char *const watched[] = {"file", "."};
+    begin();
+    for (int i = 0; i < 2; i++) {
+        const int reader = busy_reader(), queue = inotify_init1(IN_NONBLOCK);
+        const int watch = inotify_add_watch(queue, watched[i], IN_ACCESS);
+        CHECK(watch >= 0 && read(reader, got, PAGE) == PAGE && read(queue, got, PAGE) > 0);
+        CHECK(inotify_rm_watch(queue, watch) == 0);
+    }
+}
+
 #ifdef __shoal__
 static void change_second_block(void)
 {
@@ -147,6 +254,29 @@ static void grant_is_for_one_read(void)
     expect_no_grant();
 }
 
+static err_t read_standing(uint64_t offset, void *to, uint64_t bytes, uint64_t *done_out)
+{
+    return os_memory_rw(HANDLE_NONE, granted_at + offset, to, bytes, IPC_READ_STANDING, done_out);
+}
+
+static void standing_grant_lasts_until_a_change(void)
+{
+    uint64_t done;
+    begin();
+    memset(got, 0, sizeof got);
+    CHECK(ask(file) == E_OK && read_standing(0, got, 1, &done) == E_BAD_HANDLE);
+    CHECK(direct_read_stand(shoal_fd_handle(file), DEADLINE_NEVER, &granted_at, NULL, NULL, NULL) == E_OK);
+    for (uint64_t i = 0; i < BLOCKS; i++)
+        CHECK(read_standing(i * BLOCK, got, 100, &done) == E_OK && done == 100 && is_all(got, 100, (int)i + 1));
+    CHECK(read_standing(BYTES, got, 1, &done) == E_OK && done == 0);
+    CHECK(read_standing(-granted_at - 1, got, UINT64_MAX, &done) == E_OK && done == 0);
+    CHECK(read_standing(0, NULL, 1, &done) == E_OK && done == 0);
+    CHECK(read_standing(0, (void *)-(intptr_t)BLOCK, 1, &done) == E_OK && done == 0);
+    CHECK(status_of(in_child(expect_no_grant), 0) == 0);
+    put_block(0, 9);
+    CHECK(read_standing(0, got, 1, &done) == E_BAD_HANDLE);
+}
+
 static void file_that_fills_tmp_leaves_pipes_working(void)
 {
     struct statvfs before, after;
@@ -172,8 +302,15 @@ static void file_that_fills_tmp_leaves_pipes_working(void)
 const struct test_case direct_read_cases[] = {CASE(direct_reads_follow_the_file),
                                               CASE(direct_reads_leave_holes),
                                               CASE(direct_reads_share_an_offset),
+                                              CASE(busy_reader_sees_each_change),
+                                              CASE(busy_reader_writes_at_its_position),
+                                              CASE(busy_reader_shares_its_position),
+                                              CASE(busy_reader_passes_its_position),
+                                              CASE(busy_threads_read_each_byte_once),
+                                              CASE(new_watch_sees_a_busy_reader),
 #ifdef __shoal__
                                               CASE(direct_reads_are_atomic),
+                                              CASE(standing_grant_lasts_until_a_change),
                                               CASE(grant_is_for_one_read),
                                               CASE(file_that_fills_tmp_leaves_pipes_working),
 #endif

@@ -112,6 +112,20 @@ def test_an_open_file_shows_later_writes_and_locks(cluster, root):
         """).split() == f"one two three 300006 {digest} - 0 held shared".split()
 
 
+def test_what_a_program_knows_of_its_image_follows_each_change(cluster):
+    """The second layer finds the first one's entries in the table, and none of its changes."""
+    assert [inside(cluster, "known_paths").split() for _ in range(2)] == [["ready", "intact"]] * 2
+
+
+def test_a_program_that_reads_its_image_by_itself_moves(cluster):
+    sh(cluster, "run --job --name knows --movable --image box known_paths /data/knows.stop")
+    cluster.wait_until(lambda: sh(cluster, "job logs knows"), "the task to begin", HANG_S)
+    for _ in range(2):
+        other = 3 - json.loads(sh(cluster, "job show knows --json"))["tasks"][0]["node"]
+        sh(cluster, f"job move knows {other}")
+    assert sh(cluster, "touch /data/knows.stop; job wait knows >/dev/null; job logs knows").split() == ["ready", "intact"]
+
+
 def test_a_layer_is_a_posix_file_system(cluster):
     assert "0 failed" in inside(cluster, "test_posix /app", "on 1")
     assert inside(cluster, """

@@ -12,6 +12,7 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
+#include "files/paths/known_paths.h"
 #include "files/readiness/readiness.h"
 
 static _Alignas(sizeof(struct shown_descriptor)) struct descriptor table[FDS_MAX];
@@ -33,7 +34,8 @@ void shoal_show_descriptors(struct shown_files *files)
     _Static_assert(sizeof *table == sizeof(struct shown_descriptor) &&
                        offsetof(struct descriptor, close_on_exec) == offsetof(struct shown_descriptor, close_on_exec) &&
                        offsetof(struct open_file, handle) == offsetof(struct shown_file, handle) &&
-                       offsetof(struct open_file, flags) == offsetof(struct shown_file, flags),
+                       offsetof(struct open_file, flags) == offsetof(struct shown_file, flags) &&
+                       offsetof(struct open_file, known) == offsetof(struct shown_known_file, path),
                    "the process server reads them");
     files->descriptors = (uint64_t)table;
     files->descriptor_end = (uint64_t)&end;
@@ -74,7 +76,40 @@ err_t descriptors_copy(struct descriptors *out, int at_least)
             __atomic_add_fetch(&table[out->count].file->refs, 1, __ATOMIC_RELAXED);
     }
     libc_unlock();
+    for (int fd = 0; fd < count; fd++)
+        if (out->at[fd].file)
+            libc_position_share(out->at[fd].file);
     return E_OK;
+}
+
+/* Returns the first descriptor from `fd` on whose file is private, or -1. */
+static int next_private(int fd)
+{
+    libc_lock();
+    while (fd < end && !(table[fd].file && table[fd].file->position.is_private))
+        fd++;
+    const int found = fd < end ? fd : -1;
+    libc_unlock();
+    return found;
+}
+
+void libc_fd_share_all(void)
+{
+    for (int fd = next_private(0); fd >= 0; fd = next_private(fd + 1)) {
+        struct open_file *file = file_for_reading(fd);
+        if (!file)
+            continue;
+        libc_position_share(file);
+        file_release(file);
+    }
+}
+
+/* Another thread may have opened a file during the fork. */
+void libc_fd_forked(void)
+{
+    known_paths_forked();
+    for (int fd = next_private(0); fd >= 0; fd = next_private(fd + 1))
+        libc_position_forget(table[fd].file);
 }
 
 void descriptors_free(struct descriptors *d)
@@ -98,7 +133,10 @@ void file_release(struct open_file *file)
         viewer_end(&file->viewer);
         if (file->unsent)
             libc_free(file->unsent);
-        os_handle_close(file->handle);
+        if (file->known)
+            libc_free(file->known);
+        if (file->handle)
+            os_handle_close(file->handle);
         if (file->kind == FILE_SOCKET || file->kind == FILE_PIPE || !file->kind)
             trust_end_all();
         libc_free(file);
@@ -120,8 +158,11 @@ struct open_file *file_for_reading(int fd)
 struct open_file *file_of(int fd)
 {
     struct open_file *file = file_for_reading(fd);
-    if (file && (file->ahead || file->read_in_a_row))
+    if (!file)
+        return NULL;
+    if (file->ahead || file->read_in_a_row)
         read_ahead_end(file);
+    libc_position_give_back(file);
     return file;
 }
 
@@ -137,12 +178,24 @@ struct open_file *file_for_io(int fd)
 
 bool shoal_fd_allows(int fd, int wanted)
 {
-    struct open_file *file = file_for_io(fd);
+    struct open_file *file = file_for_reading(fd);
     if (!file)
         return false;
-    const int access = file->flags & O_ACCMODE;
+    const int flags = file->flags;
     file_release(file);
-    return wanted == F_OK || access != (wanted == R_OK ? O_WRONLY : O_RDONLY);
+    if (flags & O_PATH) {
+        errno = EBADF;
+        return false;
+    }
+    return wanted == F_OK || (flags & O_ACCMODE) != (wanted == R_OK ? O_WRONLY : O_RDONLY);
+}
+
+bool libc_fd_is_regular(int fd)
+{
+    libc_lock();
+    const bool is_regular = fd >= 0 && fd < end && table[fd].file && table[fd].file->kind == FILE_REGULAR;
+    libc_unlock();
+    return is_regular;
 }
 
 void shoal_fd_keep_name_only(int fd)
@@ -171,16 +224,38 @@ static int place(struct open_file *file, int lowest, bool close_on_exec)
     return -1;
 }
 
+static struct open_file *new_file(handle_t handle, uint32_t kind, int flags)
+{
+    static uint64_t opened;
+    struct open_file *file = libc_malloc(sizeof *file);
+    if (!file)
+        return NULL;
+    *file = (struct open_file){.refs = 1, .handle = handle, .kind = kind, .flags = flags & ~O_CLOEXEC};
+    file->serial = __atomic_add_fetch(&opened, 1, __ATOMIC_RELAXED);
+    return file;
+}
+
 int fd_open(handle_t handle, uint32_t kind, int flags, int lowest)
 {
-    struct open_file *file = libc_malloc(sizeof *file);
+    struct open_file *file = new_file(handle, kind, flags);
     if (!file) {
         os_handle_close(handle);
-        errno = ENOMEM;
-        return -1;
+        return libc_fail(ENOMEM);
     }
-    *file = (struct open_file){.refs = 1, .handle = handle, .kind = kind, .flags = flags & ~O_CLOEXEC};
     return place(file, lowest, (flags & O_CLOEXEC) != 0);
+}
+
+int fd_open_known(struct known_file *known, int flags)
+{
+    struct open_file *file = new_file(HANDLE_NONE, FILE_REGULAR, flags);
+    if (!file) {
+        libc_free(known);
+        return libc_fail(ENOMEM);
+    }
+    file->known = known;
+    file->device = FILE_DEVICE_IMAGE;
+    file->position.is_private = file->position.is_held = true;
+    return place(file, 0, (flags & O_CLOEXEC) != 0);
 }
 
 void fd_start(void)

@@ -22,6 +22,7 @@
 #include <unistd.h>
 
 #include "files/io/direct_read.h"
+#include "files/paths/known_paths.h"
 #include "files/paths/request_ids.h"
 
 static mode_t creation_mask = 022;
@@ -38,10 +39,13 @@ mode_t file_creation_mode(mode_t requested)
 
 /* ---- open ---- */
 
+#define KNOWN_FLAGS (O_RDONLY | O_NONBLOCK | O_CLOEXEC | O_NOFOLLOW | O_NOCTTY) /* that a known file can have */
+
 struct file_opening {
     struct opening file;
     uint32_t device;
-    bool close_on_exec;
+    bool close_on_exec, may_be_known;
+    struct known_file *known;
     int result;       /* if there is no handle: a descriptor, or -1 and errno */
     char special[32]; /* the path led to this descriptor or terminal */
 };
@@ -104,6 +108,9 @@ err_t path_open_file(handle_t server, const struct start *s, void *context)
     o->device = s->mount == DATA ? FILE_DEVICE_DATA : FILE_DEVICE_MEMORY;
     if (s->mount >= NET_FIRST)
         o->device = FILE_DEVICE_NET_FIRST + (s->mount - NET_FIRST);
+    err = o->may_be_known ? libc_known_open(s, &o->known) : E_NOT_SUPPORTED;
+    if (err != E_NOT_SUPPORTED)
+        return err;
     /* These servers hold a call while they work on it, and never wait for a named pipe: signals must not cancel it. */
     if (mount_is_shared(s->mount) || s->mount == ROOT || s->mount == OTHER_ROOT) {
         err = path_send_open(server, s, &o->file);
@@ -153,6 +160,7 @@ static int adopt(const struct opening *o, uint32_t device, int flags)
     if (!file)
         return -1;
     file->device = device;
+    file->position.is_private = o->kind == FILE_REGULAR && device == FILE_DEVICE_MEMORY;
     direct_read_credit(file, o->bytes);
     int error = o->kind == FILE_DIRECTORY && flags & O_CREAT ? EISDIR : 0; /* the server may be old */
     if (o->kind == FILE_SOCKET && !(flags & O_PATH))
@@ -225,7 +233,8 @@ static uint32_t needs_of_open(int flags)
 static int open_named(struct path_at path, int flags, mode_t mode)
 {
     struct file_opening o = {.file = {.flags = open_flags(flags), .mode = file_creation_mode(mode)},
-                             .close_on_exec = flags & O_CLOEXEC};
+                             .close_on_exec = flags & O_CLOEXEC,
+                             .may_be_known = !(flags & ~KNOWN_FLAGS)};
     if (!fd_available()) /* before anything is created or truncated */
         return libc_fail(EMFILE);
     const err_t err = path_call(path, needs_of_open(flags), path_open_file, &o);
@@ -236,6 +245,8 @@ static int open_named(struct path_at path, int flags, mode_t mode)
                                                                                     : libc_result(err);
     if (o.special[0])
         return open_special(o.special, flags);
+    if (o.known)
+        return fd_open_known(o.known, flags & (O_NONBLOCK | O_CLOEXEC));
     return o.file.handle ? adopt(&o.file, o.device, flags) : o.result;
 }
 

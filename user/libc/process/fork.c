@@ -67,6 +67,7 @@ static void become_child(const struct new_child *child, bool borrows)
     os_startup_set(STARTUP_THREAD, os_self()->handle);
     os_forked(child->startup_id);
     children_usage = (struct ended_usage){0};
+    libc_fd_forked();
     files_forked();
     pipe_ends_forked();
     streams_forked();
@@ -100,6 +101,7 @@ static pid_t fork_held(const struct clone_loan *loan)
 {
     struct new_child child;
     read_ahead_end_all();
+    libc_fd_share_all();
     if (libc_result(child_create(&child)))
         return -1;
     library_state_lock();

@@ -86,6 +86,21 @@ static int write_linked(FILE *to, pid_t pid, const struct linked_file *file)
 
 /* ---- descriptors ---- */
 
+/* The process has no handle for a file of its image that it reads by itself, so this opens the file anew. */
+__attribute__((noinline)) static err_t open_known(pid_t pid, int number, handle_t *file_out)
+{
+    char path[sizeof "/proc/4294967295/root" + PROCESS_KNOWN_DESCRIPTOR_PATH_MAX];
+    char *in_image = path + sprintf(path, "/proc/%u/root", (unsigned)pid);
+    if (process_known_descriptor(shoal_process_server(), DEADLINE_NEVER, (uint32_t)pid, (uint32_t)number, in_image))
+        return E_NO_ENTRY;
+    const int fd = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+    if (fd < 0)
+        return E_NO_ENTRY;
+    const err_t err = os_handle_dup(shoal_fd_handle(fd), RIGHTS_ALL, file_out);
+    close(fd);
+    return err;
+}
+
 /* The lowest one from *number on. Its flags include O_CLOEXEC. */
 static err_t find_descriptor(pid_t pid, int *number, bool wants_handle, struct linked_file *out)
 {
@@ -93,8 +108,10 @@ static err_t find_descriptor(pid_t pid, int *number, bool wants_handle, struct l
     bool closes = false;
     *out = (struct linked_file){.descriptor = -1};
     if (pid != getpid()) {
-        const err_t err = process_descriptor(shoal_process_server(), DEADLINE_NEVER, (uint32_t)pid, (uint32_t)*number,
-                                             wants_handle, &found, &flags, &closes, &out->handle);
+        err_t err = process_descriptor(shoal_process_server(), DEADLINE_NEVER, (uint32_t)pid, (uint32_t)*number,
+                                       wants_handle, &found, &flags, &closes, &out->handle);
+        if (!err && wants_handle && !out->handle)
+            err = open_known(pid, (int)found, &out->handle);
         *number = (int)found;
         out->flags = (int)flags | (closes ? O_CLOEXEC : 0);
         return proc_error(err);

@@ -26,6 +26,9 @@
 #define PIN_RETRY_NS 1000000000ull
 #define TRIM_MS      250u
 
+#define TABLE_SHARE     64u /* of the node's memory, for the known paths of one image */
+#define TABLE_BYTES_MAX (16u << 20)
+
 uint64_t content_node_bytes;
 
 static struct os_mutex lock;
@@ -222,6 +225,31 @@ static err_t read_root(void *context, uint64_t position, void *to, size_t bytes)
     return err;
 }
 
+err_t content_grant(const struct content *c, handle_t reply)
+{
+    return os_control(reply, OP_REPLY_GRANT, c->cache, true, 0, 0).err;
+}
+
+void content_recall(const struct content *c)
+{
+    os_control(c->cache, OP_MEMORY_RECALL, 0, 0, 0, 0);
+}
+
+/* Of two threads that change one page at once, one may lose its entry. The next request adds that again. */
+void content_add_known(const struct content *c, const struct known_path *path)
+{
+    struct known_bucket page[PAGE_BYTES / sizeof(struct known_bucket)];
+    const uint64_t at = c->table_at + path->key.low % c->buckets * sizeof *page;
+    struct known_bucket *bucket = &page[at % PAGE_BYTES / sizeof *page];
+    if (os_cache_read(c->cache, at & -PAGE_BYTES, page, sizeof page))
+        memset(page, 0, sizeof page);
+    if (known_bucket_find(bucket, path->key, path->user))
+        return;
+    memmove(bucket->paths + 1, bucket->paths, sizeof bucket->paths - sizeof *path);
+    bucket->paths[0] = *path;
+    (void)os_cache_supply(c->cache, at & -PAGE_BYTES, page, sizeof page, false);
+}
+
 /* ---- opening ---- */
 
 static err_t read_index(struct content *c)
@@ -253,7 +281,10 @@ static err_t content_read(struct content *c)
         return err;
     c->packed = malloc(IMAGE_PACKED_BYTES_MAX);
     c->unpacked = calloc(1, IMAGE_BLOCK_BYTES);
-    if ((err = os_cache_create(os_budget(), (uint64_t)image_block_count(c->index) * IMAGE_BLOCK_BYTES, 0, &c->cache)))
+    const uint64_t table_bytes = MIN(content_node_bytes / TABLE_SHARE, TABLE_BYTES_MAX) & -PAGE_BYTES;
+    c->table_at = (uint64_t)image_block_count(c->index) * IMAGE_BLOCK_BYTES;
+    c->buckets = table_bytes / sizeof(struct known_bucket);
+    if ((err = os_cache_create(os_budget(), c->table_at + table_bytes, 0, &c->cache)))
         return err;
     c->fs = (struct erofs){.read = read_root, .context = c, .bytes = c->index->root_bytes};
     return c->packed && c->unpacked ? erofs_open(&c->fs) : E_NO_MEMORY;

@@ -2,6 +2,7 @@
  * an image share them. Safe for threads; whatever reads /data blocks, and does so without the caches' lock. */
 #pragma once
 
+#include <abi/known_paths.h>
 #include <images/erofs.h>
 #include <images/store.h>
 #include <os/sync.h>
@@ -12,8 +13,9 @@ struct content {
     image_hash hash;
     struct image_header *index;
     struct erofs fs;
-    uint64_t serial;       /* unique since the server started */
-    uint32_t mapped_files; /* grows only while it has users */
+    uint64_t serial;            /* unique since the server started */
+    uint64_t table_at, buckets; /* of its known paths */
+    uint32_t mapped_files;      /* grows only while it has users */
     /* Private to content.c. */
     struct content *next;
     uint32_t store;
@@ -25,7 +27,7 @@ struct content {
     struct os_mutex pinning; /* guards the next two */
     int pin;                 /* of image_pin, or -1 */
     uint64_t pinned_ns;      /* the last attempt to take or renew it */
-    handle_t cache;          /* of the unpacked file system */
+    handle_t cache;          /* of the unpacked file system, and then the known paths */
 };
 
 extern uint64_t content_node_bytes; /* the memory of the node */
@@ -37,6 +39,11 @@ err_t content_open(const char *hash, uint32_t user, struct content **content_out
 /* For an errno value of <images/store.h>. */
 err_t content_error(int error);
 void content_close(struct content *c);
+/* Gives the caller behind a Reply a standing grant for the unpacked file system. */
+err_t content_grant(const struct content *c, handle_t reply);
+/* Ends those grants in all layers. */
+void content_recall(const struct content *c);
+void content_add_known(const struct content *c, const struct known_path *path);
 
 /* mapped.c. Blocks. A new handle to a sealed Memory that shows the file. */
 err_t content_memory(struct content *c, uint64_t inode, const struct erofs_data *data, handle_t *memory_out);

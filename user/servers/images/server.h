@@ -4,6 +4,7 @@
 #include "layers/layer.h"
 
 #include <idl/capture.h>
+#include <idl/direct_read.h>
 #include <idl/file.h>
 #include <idl/images.h>
 #include <idl/inotify.h>
@@ -69,9 +70,19 @@ extern const struct names_server path_handlers;
 extern const struct inotify_server inotify_handlers;
 extern const struct special_server special_handlers;
 extern const struct file_server file_handlers;
+extern const struct direct_read_server direct_read_handlers;
 err_t serve_mount_point(struct request *r, const struct images_mount_point_in *in, struct images_mount_point_out *out);
 err_t serve_generated(struct request *r, const struct images_generated_in *in, struct images_generated_out *out);
 err_t serve_locate(struct request *r, const struct images_locate_in *in, struct images_locate_out *out);
+
+/* known.c */
+err_t serve_known_paths(struct request *r, const struct images_known_paths_in *in, struct images_known_paths_out *out);
+err_t serve_open_known(struct request *r, const struct images_open_known_in *in, struct images_open_known_out *out);
+/* Whether the table should get the answer for a request's path. */
+bool known_takes(const struct request *r, const char *path, bool follow);
+/* Finds such a path, and adds the answer to the table unless it depends on the layer. */
+err_t known_find(struct layer *l, const char *path, struct entry **entry_out);
+void known_note_lookup(const struct layer *l, const struct entry *directory, const char *name);
 
 /* environments.c. All block, and are called without a layer's mutex. */
 /* Takes `content` and `names` over. `notices_out` may be NULL. */

@@ -259,6 +259,7 @@ const struct process_server process_handlers = {
     .details = serve_details,
     .part = serve_part,
     .descriptor = serve_descriptor,
+    .known_descriptor = serve_known_descriptor,
     .directory = serve_directory,
     .region = serve_region,
     .name_space = serve_name_space,

@@ -36,9 +36,13 @@ void syscall_enter(struct trap_frame *frame)
         guest_call(cpu->current, frame);
     if (frame->rax == SYS_enter)
         guest_enter(cpu->current, frame);
-    if (frame->rax == SYS_futex || frame->rax == SYS_yield) {
+    const bool reads_grant = frame->rax == SYS_memory_rw && frame->r8 == IPC_READ_STANDING;
+    if (frame->rax >= SYS_memory_rw && (frame->rax == SYS_futex || frame->rax == SYS_yield || reads_grant)) {
         kernel_share();
-        frame->rax = frame->rax == SYS_futex ? sys_futex(frame) : sys_yield(frame);
+        if (reads_grant)
+            frame->rax = sys_read_standing(frame);
+        else
+            frame->rax = frame->rax == SYS_futex ? sys_futex(frame) : sys_yield(frame);
         return;
     }
     lock_take(cpu);

@@ -6,11 +6,20 @@
 #include <sys/param.h>
 #include <unistd.h>
 
+#include "standing.h"
+
 enum {
     LARGE_BYTES = 256 << 10,
     RETRY_BYTES = 16 << 20, /* after a refusal */
     PIECE_BYTES = 1 << 20   /* the most that one recall wastes */
 };
+
+enum { REFUSAL_PAUSE = 1024 }; /* reads */
+
+/* Of the thread's standing grant, if that is for a file. */
+static __thread struct {
+    uint64_t at, end, bytes;
+} standing;
 
 static int32_t credit_of(const struct open_file *file)
 {
@@ -25,15 +34,11 @@ static void set_credit(struct open_file *file, int32_t bytes)
 void direct_read_credit(struct open_file *file, uint64_t bytes)
 {
     const int32_t credit = credit_of(file);
-    if (credit < LARGE_BYTES && file->device != FILE_DEVICE_DATA)
-        set_credit(file, credit + (int32_t)MIN(bytes, LARGE_BYTES));
-}
-
-/* A program's page faults run in parallel, but those of a copy in the kernel take its lock. */
-static void touch(volatile char *to, uint32_t count)
-{
-    for (uint64_t at = 0; at < count; at += PAGE_BYTES - (uint64_t)(to + at) % PAGE_BYTES)
-        (void)__sync_val_compare_and_swap(&to[at], 0, 0); /* a store that changes nothing */
+    if (credit >= LARGE_BYTES || file->device == FILE_DEVICE_DATA)
+        return;
+    set_credit(file, credit + (int32_t)MIN(bytes, LARGE_BYTES));
+    if (credit_of(file) >= LARGE_BYTES)
+        file->is_large = true;
 }
 
 /* The file has changed or the process has moved since the server chose the bytes. A truncation leaves fewer. */
@@ -55,19 +60,62 @@ static err_t read_again(struct open_file *file, uint64_t position, bool has_adva
     return done ? E_OK : err;
 }
 
+bool direct_read_ask(struct open_file *file, uint64_t *position_out)
+{
+    if (!file->is_large)
+        return false;
+    if (__atomic_load_n(&file->standing_pause, __ATOMIC_RELAXED) > 0) {
+        __atomic_sub_fetch(&file->standing_pause, 1, __ATOMIC_RELAXED);
+        return false;
+    }
+    libc_standing_subject = 0;
+    if (direct_read_stand(file->handle, DEADLINE_NEVER, &standing.at, &standing.end, &standing.bytes, position_out)) {
+        __atomic_store_n(&file->standing_pause, REFUSAL_PAUSE, __ATOMIC_RELAXED);
+        return false;
+    }
+    libc_standing_subject = file->serial;
+    return true;
+}
+
+/* The file may have grown since the grant, so only a new grant can show where it ends. */
+static bool read_standing(struct open_file *file, uint64_t offset, char *to, uint32_t most, uint32_t *count_out)
+{
+    uint64_t position;
+    err_t err = E_BAD_HANDLE;
+    *count_out = most;
+    if (libc_standing_subject == file->serial && offset + most <= standing.end)
+        err = libc_copy_granted(standing.at + offset, to, most);
+    if (err != E_BAD_HANDLE)
+        return !err;
+    if (!direct_read_ask(file, &position))
+        return false;
+    if (offset >= standing.bytes) {
+        *count_out = 0;
+        return true;
+    }
+    *count_out = (uint32_t)MIN(most, standing.bytes - offset);
+    return offset + *count_out <= standing.end && !libc_copy_granted(standing.at + offset, to, *count_out);
+}
+
 err_t direct_read(struct open_file *file, uint64_t offset, char *to, size_t bytes, uint32_t *count_out)
 {
     uint64_t position, at, done;
+    const uint32_t most = (uint32_t)MIN(bytes, PIECE_BYTES);
+    if (offset != FILE_OFFSET_OWN && file->is_large) {
+        if (read_standing(file, offset, to, most, count_out))
+            return E_OK;
+        if (libc_standing_subject == file->serial) /* a page is missing, and a message loads it */
+            return E_NOT_SUPPORTED;
+    }
     if (bytes <= FILE_READ_DATA_MAX || credit_of(file) < LARGE_BYTES)
         return E_NOT_SUPPORTED;
-    const uint32_t most = (uint32_t)MIN(bytes, PIECE_BYTES);
     if (direct_read_begin(file->handle, DEADLINE_NEVER, offset, most, &position, &at, count_out)) {
         set_credit(file, -RETRY_BYTES);
         return E_NOT_SUPPORTED;
     }
     if (*count_out > most)
         return E_BAD_MESSAGE;
-    touch(to, *count_out);
+    libc_touch_pages(to, *count_out);
     if (!*count_out || os_memory_rw(HANDLE_NONE, at, to, *count_out, IPC_LEND_IN, &done) == E_OK)
         return E_OK;
     return read_again(file, position, offset == FILE_OFFSET_OWN, to, count_out);

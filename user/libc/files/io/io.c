@@ -18,6 +18,7 @@
 #include <unistd.h>
 
 #include "direct_read.h"
+#include "files/paths/known_paths.h"
 #include "net/socket_private.h"
 #include "process/process.h"
 #include "spare_buffers.h"
@@ -113,7 +114,12 @@ err_t file_move_some(struct open_file *file, uint64_t offset, void *data, size_t
 static err_t move_regular(struct open_file *file, uint64_t offset, void *data, size_t bytes, bool writes,
                           uint32_t *count_out)
 {
-    err_t err = writes ? E_NOT_SUPPORTED : direct_read(file, offset, data, bytes, count_out);
+    if (file_is_known(file) && !known_file_read(file->known, offset, data, bytes, count_out))
+        return E_OK;
+    err_t err = known_file_open(file);
+    if (err)
+        return err;
+    err = writes ? E_NOT_SUPPORTED : direct_read(file, offset, data, bytes, count_out);
     if (err == E_NOT_SUPPORTED && !(err = file_move_some(file, offset, data, bytes, writes, count_out)))
         direct_read_credit(file, *count_out);
     return err;
@@ -195,6 +201,15 @@ static err_t read_all(struct open_file *file, uint64_t offset, char *to, size_t 
     return E_OK;
 }
 
+static err_t read_rest(struct open_file *file, uint64_t offset, char *to, size_t bytes, size_t *done)
+{
+    if (offset != FILE_OFFSET_OWN || *done || !libc_position_enter(file))
+        return read_all(file, offset, to, bytes, done);
+    const err_t err = read_all(file, file->position.value, to, bytes, done);
+    libc_position_leave(file, *done);
+    return err;
+}
+
 /* A file server may hold a call while it works on it, so signals must not cancel I/O on regular files. */
 static void shield_regular(const struct open_file *file)
 {
@@ -237,10 +252,10 @@ static err_t read_once(int fd, uint64_t offset, void *to, size_t bytes, size_t *
     err_t err = (file->flags & O_ACCMODE) == O_WRONLY || file->flags & O_PATH ? E_ACCESS : E_OK;
     if (!err && bytes && file->kind == FILE_TERMINAL)
         err = terminal_before_read(file, fd, &minimum);
-    if (!err && offset == FILE_OFFSET_OWN)
+    if (!err && offset == FILE_OFFSET_OWN && !file->position.is_held)
         err = read_ahead_take(file, to, bytes, done, &complete);
     if (!err && !complete)
-        err = read_all(file, offset, to, bytes, done);
+        err = read_rest(file, offset, to, bytes, done);
     else if (err == E_TIMED_OUT)
         err = E_OK;
     if (minimum.bytes > 1)
@@ -358,12 +373,16 @@ static int check_position(int fd, off_t offset, size_t bytes)
 {
     if (offset < 0 || bytes > (size_t)(INT64_MAX - offset))
         return libc_fail(EINVAL);
-    struct open_file *file = file_for_io(fd);
+    struct open_file *file = file_for_reading(fd);
     if (!file)
         return -1;
+    if (file->ahead || file->read_in_a_row)
+        read_ahead_end(file);
     const uint32_t kind = file_kind(file);
     const int flags = file->flags;
     file_release(file);
+    if (flags & O_PATH)
+        return libc_fail(EBADF);
     return kind == FILE_PIPE || kind == FILE_SOCKET || kind == FILE_TERMINAL || kind == FILE_COUNTER ? libc_fail(ESPIPE)
                                                                                                      : flags;
 }
@@ -471,11 +490,23 @@ __attribute__((noinline)) static off_t seek_data_or_hole(int fd, off_t offset, i
     return lseek(fd, whence == SEEK_HOLE ? status.st_size : offset, SEEK_SET);
 }
 
+static bool seek_here(int fd, off_t offset, int whence, uint64_t *position_out)
+{
+    struct open_file *file = file_for_reading(fd);
+    if (!file)
+        return false;
+    const bool is_done = !(file->flags & O_PATH) && libc_position_seek(file, offset, whence, position_out);
+    file_release(file);
+    return is_done;
+}
+
 off_t lseek(int fd, off_t offset, int whence)
 {
     uint64_t position = 0;
     if ((unsigned)whence > SEEK_END)
         return seek_data_or_hole(fd, offset, whence);
+    if (seek_here(fd, offset, whence, &position))
+        return (off_t)position;
     struct open_file *file = file_for_io(fd);
     if (!file)
         return -1;

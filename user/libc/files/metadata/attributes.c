@@ -19,6 +19,7 @@
 #include <unistd.h>
 #include <utime.h>
 
+#include "files/paths/known_paths.h"
 #include "files/paths/net.h"
 #include "files/paths/request_ids.h"
 #include "files/paths/volumes.h"
@@ -61,11 +62,24 @@ static int fill_status(struct stat *status, const struct file_attributes *a)
     return 0;
 }
 
+/* False: the server must be asked. */
+static bool describe_known(int fd, struct file_attributes *attributes_out)
+{
+    struct open_file *file = file_for_reading(fd);
+    if (!file)
+        return false;
+    const bool is_done = file_is_known(file) && !known_file_attributes(file->known, attributes_out);
+    file_release(file);
+    return is_done;
+}
+
 /* Takes PATH_OF_FD too, and sends no ids. */
 static err_t attributes_get(struct path_at path, struct file_attributes *attributes_out)
 {
     if (path.text != path_of_fd)
         return path_call_as_role(path, path_send_attributes, attributes_out);
+    if (describe_known(path.directory, attributes_out))
+        return E_OK;
     struct open_file *file = file_of(path.directory);
     if (!file)
         return E_BAD_HANDLE;
@@ -158,6 +172,8 @@ err_t handle_attributes(handle_t file, uint64_t deadline, struct file_attributes
 int fstat(int fd, struct stat *status)
 {
     struct file_attributes a;
+    if (describe_known(fd, &a))
+        return fill_status(status, &a);
     struct open_file *file = file_of(fd);
     if (!file)
         return -1;

@@ -162,7 +162,7 @@ err_t file_closing(struct open_file *file)
     if (file->ahead)
         read_ahead_end(file);
     err_t err = commit_if_modified(file);
-    if (files_may_have_record_locks() && !(file->flags & O_PATH) && file_kind(file) == FILE_REGULAR)
+    if (files_may_have_record_locks() && file->handle && !(file->flags & O_PATH) && file_kind(file) == FILE_REGULAR)
         (void)file_lock(file->handle, DEADLINE_NEVER, FILE_UNLOCKED, false, (uint64_t)getpid(), 0, UINT64_MAX);
     return file->lost_input ? E_IO : err;
 }

@@ -8,6 +8,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "known_paths.h"
 #include "request_ids.h"
 
 #define PATH_OF(s)    TEXT_FIELD(path, (s)->path)
@@ -145,7 +146,7 @@ err_t path_send_attributes(handle_t server, const struct start *s, void *context
         err = SEND_REQUEST(directory_attributes_at, server, s->ids, &at, .follow = s->follow, PATH_AT_OF(s));
         if (!err)
             take_attributes(a, at.attributes, at.attributes_length);
-    } else {
+    } else if ((err = libc_known_attributes(s, a)) == E_NOT_SUPPORTED) {
         err = SEND_REQUEST(names_attributes, server, s->ids, &named, PATH_OF(s));
         if (!err)
             take_attributes(a, named.attributes, named.attributes_length);

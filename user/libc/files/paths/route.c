@@ -57,11 +57,24 @@ static bool begins_with_dots(const char *path)
     return path[0] == '.' && path[1] == '.' && (!path[2] || path[2] == '/');
 }
 
-/* `absolute` may be the route's own text. */
-static err_t start_at_mount(struct route *r, const char *absolute)
+/* Whether no name is empty or begins with a dot. */
+static bool is_plain(const char *absolute)
+{
+    for (const char *slash = absolute; slash; slash = strchr(slash + 1, '/'))
+        if (slash[1] == '/' || slash[1] == '.')
+            return false;
+    return true;
+}
+
+/* Leaves out empty names and ".". Returns the length of the route's text, which `absolute` may be. */
+static size_t take_text(struct route *r, const char *absolute)
 {
     char *to = r->text;
-    r->must_advance = false;
+    if (is_plain(absolute)) {
+        const size_t length = strlen(absolute);
+        memmove(to, absolute, length + 1);
+        return length;
+    }
     for (const char *from = absolute; *from; from++) {
         if (*from == '/' && from[1] == '.' && from[2] == '/' && from[2 + strspn(from + 2, "/")]) {
             from++;
@@ -71,7 +84,14 @@ static err_t start_at_mount(struct route *r, const char *absolute)
         }
     }
     *to = 0;
-    r->must_advance |= to - r->text >= PATH_MAX_BYTES;
+    return (size_t)(to - r->text);
+}
+
+static err_t start_at_mount(struct route *r, const char *absolute)
+{
+    r->must_advance = false;
+    const size_t length = take_text(r, absolute);
+    r->must_advance |= length >= PATH_MAX_BYTES;
     if (ids_are_dropped)
         r->is_exempt |= request_ids_exempt(r->text);
     r->start.is_bound = false;

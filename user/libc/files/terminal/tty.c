@@ -22,13 +22,19 @@ _Static_assert(sizeof(struct termios) == sizeof(struct terminal_settings) && ICA
 
 int isatty(int fd)
 {
-    return terminal_result(file_terminal_get(shoal_fd_handle(fd), DEADLINE_NEVER, NULL, NULL, NULL)) == 0;
+    const err_t err = libc_fd_is_regular(fd) ? E_NOT_SUPPORTED
+                                             : file_terminal_get(libc_fd_handle(fd), DEADLINE_NEVER, NULL, NULL, NULL);
+    return terminal_result(err) == 0;
 }
 
 int tcgetattr(int fd, struct termios *settings)
 {
     struct terminal_state state;
-    if (!shoal_fd_allows(fd, F_OK) || terminal_result(terminal_query(shoal_fd_handle(fd), &state)))
+    if (!shoal_fd_allows(fd, F_OK))
+        return -1;
+    if (libc_fd_is_regular(fd))
+        return libc_fail(ENOTTY);
+    if (terminal_result(terminal_query(libc_fd_handle(fd), &state)))
         return -1;
     memcpy(settings, &state.settings, sizeof *settings);
     return 0;
@@ -39,7 +45,7 @@ int tcgetattr(int fd, struct termios *settings)
 int tcsetattr(int fd, int when, const struct termios *settings)
 {
     struct terminal_state state;
-    handle_t terminal = shoal_fd_handle(fd);
+    handle_t terminal = libc_fd_handle(fd);
     err_t err = when < TCSANOW || when > TCSAFLUSH ? E_INVALID : terminal_await_foreground(terminal, &state);
     if (!err && when == TCSAFLUSH && state.number >= TERMINAL_FIRST_PTY)
         err = terminal_queues(terminal, DEADLINE_NEVER, TERMINAL_DROP_INPUT);
@@ -48,7 +54,7 @@ int tcsetattr(int fd, int when, const struct termios *settings)
 
 static int change_queues(int fd, uint32_t actions)
 {
-    return terminal_result(terminal_queues(shoal_fd_handle(fd), DEADLINE_NEVER, actions));
+    return terminal_result(terminal_queues(libc_fd_handle(fd), DEADLINE_NEVER, actions));
 }
 
 int tcflush(int fd, int queue)
@@ -76,7 +82,7 @@ int tcdrain(int fd)
         return -1;
     do {
         blocking_begin();
-        err = terminal_drain(shoal_fd_handle(fd), DEADLINE_NEVER);
+        err = terminal_drain(libc_fd_handle(fd), DEADLINE_NEVER);
     } while (blocking_end(err));
     return libc_result(err == E_BAD_SYSCALL ? E_OK : err); /* the console of release 0.1 cannot tell */
 }

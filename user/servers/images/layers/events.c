@@ -129,6 +129,8 @@ err_t events_watch(struct layer *l, struct entry *e, const struct inotify_watch_
     err_t err = vfs_watch_check(0, &(struct vfs_node){.kind = e->attributes.kind}, &mask);
     if (err || (err = os_handle_info(server_endpoint, &own)))
         return err;
+    if (!l->space) /* reads without a request give no events */
+        content_recall(l->content);
     l->space = own.serial << 32 | (SPACE_LAYERS + l->number);
     for (const struct entry *child = e->watched ? NULL : e->first; child; child = child->next)
         (void)key_of(l, child);

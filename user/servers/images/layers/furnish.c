@@ -36,9 +36,11 @@ static err_t add_mount_point(struct layer *l, struct entry *parent, const char *
 {
     struct entry *e;
     err_t err = add_directory(l, parent, strrchr(path, '/') + 1, 0755, &e);
-    if (!err)
-        e->mount_point = e->changed = true;
-    return err;
+    if (err)
+        return err;
+    e->mount_point = e->changed = true;
+    known_change_name(l, e);
+    return E_OK;
 }
 
 err_t serve_mount_point(struct request *r, const struct images_mount_point_in *in, struct images_mount_point_out *out)
@@ -50,6 +52,7 @@ err_t serve_mount_point(struct request *r, const struct images_mount_point_in *i
         return err ? err : E_INVALID;
     entry_of(&p.node)->mount_point = in->is_set;
     entry_of(&p.node)->changed = true;
+    known_change_name(layer_of(r), entry_of(&p.node));
     return E_OK;
 }
 
@@ -203,8 +206,10 @@ err_t layer_furnish(struct layer *l)
     static const char *const top_level[] = {MOUNT_DATA, MOUNT_DEVICES, MOUNT_SERVICES, MOUNT_OUTSIDE, "/proc", "/sys"};
     struct entry *tmp;
     err_t err = add_directory(l, l->root, "tmp", 01777, &tmp);
-    if (!err)
-        err = add_mount_point(l, tmp, MOUNT_JOBS);
+    if (err)
+        return err;
+    known_change_name(l, tmp); /* an environment's has names that no change has added */
+    err = add_mount_point(l, tmp, MOUNT_JOBS);
     for (size_t i = 0; !err && i < sizeof top_level / sizeof *top_level; i++)
         err = add_mount_point(l, l->root, top_level[i]);
     if (!err && shoal_net_has_mounts())

@@ -218,10 +218,10 @@ err_t entry_next(struct layer *l, const struct entry *directory, uint64_t *posit
 
 /* ---- changing ---- */
 
-static void mark_modified(struct entry *e)
+static void mark_modified(const struct layer *l, struct entry *e)
 {
     e->attributes.modified_ns = e->attributes.changed_ns = os_clock(CLOCK_ID_REALTIME_NS);
-    e->changed = true;
+    known_change_file(l, e);
 }
 
 /* A directory for which the image has a count of 1 keeps it: that tells `find` that subdirectories are not counted. */
@@ -243,8 +243,9 @@ static void place(struct layer *l, struct entry *e, struct entry *directory)
     if (hiding)
         discard(l, hiding);
     attach(l, e, directory);
+    known_change_name(l, e);
     count_link(directory, e, 1);
-    mark_modified(directory);
+    mark_modified(l, directory);
 }
 
 /* A small layer can always grow, so that one program cannot stop the others. */
@@ -268,7 +269,7 @@ err_t entry_create(struct layer *l, struct entry *directory, const char *name, u
                                  .links = kind == FILE_DIRECTORY ? 2 : 1,
                                  .device = FILE_DEVICE_IMAGE,
                                  .inode = LAYER_NEW_INODES + __atomic_add_fetch(&created, 1, __ATOMIC_RELAXED)};
-    mark_modified(e);
+    mark_modified(l, e);
     e->attributes.accessed_ns = e->attributes.modified_ns;
     place(l, e, directory);
     return E_OK;
@@ -298,9 +299,10 @@ static err_t prepare_leaving(const struct entry *e, struct entry **hiding_out)
 static void leave(struct layer *l, struct entry *e, struct entry *hiding)
 {
     struct entry *directory = e->parent;
+    known_change_name(l, e);
     detach(l, e);
     count_link(directory, e, -1);
-    mark_modified(directory);
+    mark_modified(l, directory);
     if (!hiding)
         return;
     hiding->changed = hiding->removed = true;
@@ -426,6 +428,18 @@ err_t entry_restore(struct layer *l, struct entry *directory, const char *name, 
     return inode && inode < LAYER_NEW_INODES ? read_inode(l, (uint32_t)inode, e) : E_OK;
 }
 
+err_t entry_of_removed(const struct layer *l, uint32_t in_image, struct entry **entry_out)
+{
+    struct entry *e = *entry_out = entry_new("");
+    if (!e)
+        return E_NO_MEMORY;
+    const err_t err = read_inode(l, in_image, e);
+    e->attributes.links = 0;
+    if (err)
+        entry_free(e);
+    return err;
+}
+
 /* ---- the layer ---- */
 
 void layer_clear(struct layer *l)
@@ -493,8 +507,9 @@ err_t layer_create_for(struct environment *environment, struct content *content,
     l->user = user;
     l->environment = environment;
     l->root = calloc(1, sizeof *l->root);
+    l->known = calloc(1, sizeof *l->known);
     grow_table(l, BUCKETS_FIRST);
-    err_t err = l->root && l->entries.buckets ? read_inode(l, content->fs.root, l->root) : E_NO_MEMORY;
+    err_t err = l->root && l->known && l->entries.buckets ? read_inode(l, content->fs.root, l->root) : E_NO_MEMORY;
     if (err || (err = stored_begin(l)) || (err = layer_furnish(l)))
         layer_destroy(l);
     return err;
@@ -513,6 +528,7 @@ void layer_destroy(struct layer *l)
         content_close(l->content);
     free(l->entries.buckets);
     free(l->furnished);
+    free(l->known);
     free(l->root);
     free(l);
 }

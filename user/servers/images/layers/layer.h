@@ -16,6 +16,7 @@
 #include "content.h"
 
 #include <abi/ipc.h>
+#include <abi/known_paths.h>
 #include <abi/roles.h>
 #include <base/hash_table.h>
 
@@ -35,6 +36,8 @@ struct entry {
     bool shadows;          /* the image's directory has this name too */
     bool removed;          /* it only hides that name */
     bool mount_point;      /* libc sends its paths to another server */
+    bool has_changed_name; /* it, and all below it, is hidden from the known paths */
+    uint8_t marked_names;  /* of a directory: see known.c */
     bool offered;          /* its contents are still to be copied from the node: see shared.c */
     uint64_t stored;       /* the number of its stored file, or 0. Of `attributes`, only the kind then counts */
     uint64_t xattrs;       /* of a directory: the stored file that holds its extended attributes, or 0 */
@@ -42,6 +45,13 @@ struct entry {
     uint64_t generated_ns; /* when the system last wrote this file, or 0: see furnish.c */
     struct file_attributes attributes;
     struct erofs_data data; /* in the image; empty for a new directory */
+};
+
+/* What a layer has for abi/known_paths.h. */
+struct layer_known {
+    struct known_changes changes;
+    bool is_used;            /* a program has got them */
+    struct known_path *walk; /* gets the marks of the walk in progress, or NULL */
 };
 
 struct layer {
@@ -55,6 +65,7 @@ struct layer {
     struct entry *root;
     struct hash_table entries; /* by directory and name */
     uint32_t looked_up;
+    struct layer_known *known;
     uint64_t space;          /* of its struct file_key; 0 before the first watch */
     struct entry *forgotten; /* by the last request, linked by `next` */
     char *furnished;         /* of a build: the paths of those files, each with its zero byte, and then an empty one */
@@ -128,6 +139,19 @@ void layer_clear(struct layer *l);
 /* Appends an entry that is to be filled in. `inode` is the number that it had in another layer, or 0. */
 err_t entry_restore(struct layer *l, struct entry *directory, const char *name, uint64_t inode,
                     struct entry **entry_out);
+
+/* An entry without a name for a file of the image. entry_close frees it. */
+err_t entry_of_removed(const struct layer *l, uint32_t in_image, struct entry **entry_out);
+
+/* ---- known.c. Each change of an entry calls one of these, which may recall the grants of the layer's programs. ----
+ */
+
+/* Its attributes or contents differ from the image's. Sets `changed`. */
+void known_change_file(const struct layer *l, struct entry *e);
+/* Its name leads to something else than in the image, or is about to. */
+void known_change_name(const struct layer *l, struct entry *e);
+/* It was loaded from a checkpoint. */
+void known_change_restored(const struct layer *l, struct entry *e);
 
 /* ---- stored.c: files in the name space ---- */
 

@@ -26,6 +26,7 @@ static err_t lookup(const struct vfs *v, const struct vfs_step *step, struct vfs
     struct entry *e;
     memcpy(name, step->name, step->bytes);
     name[step->bytes] = 0;
+    known_note_lookup(v->tree, entry_of(step->directory), name);
     const err_t err = shared_child(v->tree, entry_of(step->directory), name, &e);
     if (!err)
         *node_out = node_of(v->tree, e);

@@ -91,6 +91,7 @@ static err_t load_entry(struct layer *l, const struct saved_entry *saved)
     e->shadows = saved->shadows;
     e->removed = saved->removed;
     e->mount_point = saved->mount_point;
+    known_change_restored(l, e);
     return E_OK;
 }
 

@@ -149,7 +149,8 @@ err_t entry_change(const struct layer *l, struct entry *e, uint32_t which, const
         return change_stored(l, path, which, values);
     }
     const err_t err = vfs_change(OWNER_ADMIN, which, values, os_clock(CLOCK_ID_REALTIME_NS), &e->attributes);
-    e->changed |= !err;
+    if (!err)
+        known_change_file(l, e);
     return err;
 }
 
@@ -229,7 +230,9 @@ err_t stored_copy_up(struct layer *l, struct entry *e, bool empty)
         return err;
     }
     e->stored = number;
-    e->changed = true;
+    known_change_file(l, e);
+    if (e->opens)
+        content_recall(l->content);
     return E_OK;
 }
 

@@ -37,6 +37,27 @@ static struct file_event event_of_name(uint32_t name, uint32_t mask)
     return e;
 }
 
+static void recall_readers(uint32_t name)
+{
+    mapping_recall_grants(&memfs.nodes[memfs_content(&memfs, name)]);
+}
+
+void events_before_watch(uint32_t n)
+{
+    recall_readers(n);
+    for (uint32_t child = memfs.nodes[n].first_child; child != MEMFS_NONE; child = memfs.nodes[child].next)
+        recall_readers(child);
+}
+
+bool events_may_watch(const struct open_file *file)
+{
+    const struct memfs_node *link = &memfs.nodes[file->name];
+    if (link->has_label)
+        return true;
+    return events_are_wanted() && (vfs_is_watched(events, key_of(file->index)) ||
+                                   (link->linked && file->name && vfs_is_watched(events, key_of(link->parent))));
+}
+
 err_t events_label(struct request *r, const struct inotify_label_in *in, struct inotify_label_out *out)
 {
     uint32_t n;
@@ -47,6 +68,7 @@ err_t events_label(struct request *r, const struct inotify_label_in *in, struct 
         return E_FULL;
     set_name(&labels[n], (struct file_key){in->space, in->directory}, in->name);
     memfs.nodes[n].has_label = true;
+    recall_readers(n);
     if (events)
         vfs_watches_move(events, (struct file_key){in->space, in->original}, key_of(n));
     out->id = key_of(n).id;
@@ -109,6 +131,7 @@ void events_renaming(uint32_t name, const struct vfs_place *to, uint32_t replace
 {
     if (!events_are_wanted() || (replaced != MEMFS_NONE && memfs.nodes[replaced].first_child != MEMFS_NONE))
         return;
+    recall_readers(name);
     struct file_event e = event_of_name(name, IN_MOVE);
     set_name(&e.new_name, key_of((uint32_t)to->directory.id), to->name);
     if (replaced != MEMFS_NONE)

@@ -29,6 +29,7 @@ void events_freed(const struct memfs_node *node);
 /* Accepts MEMFS_NONE. */
 void events_of_node(uint32_t name, uint32_t mask);
 /* Accepts any open file. One that was opened with OPEN_NAME_ONLY gives no events. */
+bool events_may_watch(const struct open_file *file); /* its reads must be reported */
 void events_of_file(const struct open_file *file, uint32_t mask);
 /* Reports a change of extended attributes, which also such a file can make. */
 void events_of_xattrs(const struct open_file *file);

@@ -93,7 +93,11 @@ static err_t add_watch(handle_t queue, struct file_key file, uint32_t mask, uint
         return vfs_watch_add(events, q, file, mask, number);
     const struct vfs_node node = nodes_describe(&name_space, file.id);
     const err_t err = vfs_watch_check(names.user ? names.user : q->user, &node, &mask);
-    return err ? err : vfs_watch_add(events, q, file, mask, number);
+    if (err)
+        return err;
+    if (mask & IN_ACCESS && node_is_in_memory(file.id))
+        events_before_watch((uint32_t)file.id);
+    return vfs_watch_add(events, q, file, mask, number);
 }
 
 static err_t serve_watch(struct request *r, const struct inotify_watch_at_in *in, struct inotify_watch_at_out *out)

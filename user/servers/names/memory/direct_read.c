@@ -7,13 +7,20 @@
 #include <abi/mounts.h>
 #include <os/syscall.h>
 
+/* NULL: the caller must read by messages. */
+static struct memfs_node *node_to_grant(const struct request *r, const struct open_file *file)
+{
+    if (!file || file->kind != OPEN_MEMORY || !(file->flags & OPEN_READ) || r->remote)
+        return NULL;
+    struct memfs_node *node = &memfs.nodes[file->index];
+    return node->memory && !node->blocks ? node : NULL;
+}
+
 static err_t serve_begin(struct request *r, const struct direct_read_begin_in *in, struct direct_read_begin_out *out)
 {
     struct open_file *file = open_of_badge(r->badge);
-    if (!file || file->kind != OPEN_MEMORY || !(file->flags & OPEN_READ) || r->remote)
-        return E_NOT_SUPPORTED;
-    struct memfs_node *node = &memfs.nodes[file->index];
-    if (!node->memory || node->blocks)
+    struct memfs_node *node = node_to_grant(r, file);
+    if (!node)
         return E_NOT_SUPPORTED;
     const bool own = in->offset == FILE_OFFSET_OWN;
     out->position = own ? file->position : in->offset;
@@ -30,4 +37,16 @@ static err_t serve_begin(struct request *r, const struct direct_read_begin_in *i
     return E_OK;
 }
 
-const struct direct_read_server direct_read_handlers = {.begin = serve_begin};
+/* Such reads give no events. So the change events recall the grants of a file that may get a watcher. */
+static err_t serve_stand(struct request *r, const struct direct_read_stand_in *in, struct direct_read_stand_out *out)
+{
+    const struct open_file *file = open_of_badge(r->badge);
+    struct memfs_node *node = node_to_grant(r, file);
+    if (!node || events_may_watch(file) || os_control(r->reply, OP_REPLY_GRANT, node->memory, true, 0, 0).err)
+        return E_NOT_SUPPORTED;
+    node->granted = true;
+    *out = (struct direct_read_stand_out){MOUNT_MEMORY_OFFSET, node->bytes, node->bytes, file->position};
+    return E_OK;
+}
+
+const struct direct_read_server direct_read_handlers = {.begin = serve_begin, .stand = serve_stand};

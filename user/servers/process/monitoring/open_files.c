@@ -4,9 +4,11 @@
  */
 #include "process.h"
 
+#include <abi/known_paths.h>
 #include <abi/open_files.h>
 #include <abi/paging.h>
 #include <os/syscall.h>
+#include <string.h>
 
 #define DESCRIPTORS_MAX (1u << HANDLE_INDEX_BITS)
 
@@ -95,7 +97,27 @@ err_t serve_descriptor(struct request *r, const struct process_descriptor_in *in
     if (!child_read(c, files.descriptors + out->number * sizeof d, &after, sizeof after) || after.file != d.file)
         return E_NO_ENTRY; /* it was closed, so `file` may be anything */
     out->file_give = true;
-    return copy_handle(c, file.handle, &out->file);
+    return file.handle ? copy_handle(c, file.handle, &out->file) : E_OK;
+}
+
+err_t serve_known_descriptor(struct request *r, const struct process_known_descriptor_in *in,
+                             struct process_known_descriptor_out *out)
+{
+    static char path[KNOWN_PATH_BYTES + 1];
+    const struct child *c;
+    struct shown_files files;
+    struct shown_descriptor d;
+    struct shown_known_file known;
+    uint32_t number = in->number;
+    const err_t err = find_files(r, in->pid, &c, &files);
+    if (err)
+        return err;
+    if (!next_descriptor(c, &files, &number, &d) || number != in->number ||
+        !child_read(c, d.file, &known, sizeof known) || !known.path ||
+        !child_read(c, known.path, path, KNOWN_PATH_BYTES))
+        return E_NO_ENTRY;
+    *out = (struct process_known_descriptor_out){path, (uint32_t)strlen(path)};
+    return E_OK;
 }
 
 err_t serve_directory(struct request *r, const struct process_directory_in *in, struct process_directory_out *out)

@@ -1,0 +1,195 @@
+/* known_paths [STOP]: checks what a program learns about its image without a message against the server's answers,
+ * which relative paths get. It needs /many/file-number-N with the text N, and /app/random. With STOP it goes on reading
+ * one file of the image until that path exists. */
+#define _GNU_SOURCE
+#include <err.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <os/syscall.h>
+#include <shoal/fd.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/inotify.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#define CHECK(condition) ((condition) ? (void)0 : err(1, "line %d: %s", __LINE__, #condition))
+
+enum { RANDOM_BYTES = 300001, PIECE_BYTES = 4099, WARM_ROUNDS = 8 };
+
+static int root;
+static char expected[RANDOM_BYTES], got[RANDOM_BYTES + 1];
+
+static const char *numbered(int number)
+{
+    static char paths[2][64];
+    static int turn;
+    sprintf(paths[turn ^= 1], "/many/file-number-%d", number);
+    return paths[turn];
+}
+
+/* The first rounds also put the path into the table. */
+static void compare(const char *path)
+{
+    for (int i = 0; i < WARM_ROUNDS; i++) {
+        struct stat absolute = {0}, relative = {0};
+        const int own = lstat(path, &absolute) ? errno : 0;
+        const int servers = fstatat(root, path + 1, &relative, AT_SYMLINK_NOFOLLOW) ? errno : 0;
+        if (own != servers || memcmp(&absolute, &relative, sizeof absolute))
+            errx(1, "%s: error %d and size %ld, but the server has %d and %ld", path, own, (long)absolute.st_size,
+                 servers, (long)relative.st_size);
+    }
+}
+
+static uint32_t next_handle(void)
+{
+    handle_t handle;
+    CHECK(!os_handle_dup(shoal_fd_handle(root), RIGHT_INFO, &handle) && !os_handle_close(handle));
+    return handle % (1u << HANDLE_INDEX_BITS);
+}
+
+/* Checks that it takes no handle. */
+static int open_known(const char *path)
+{
+    compare(path);
+    const uint32_t before = next_handle();
+    const int fd = open(path, O_RDONLY);
+    CHECK(fd >= 0 && next_handle() == before);
+    return fd;
+}
+
+static void write_text(const char *path, int flags, const char *text)
+{
+    const int fd = open(path, O_WRONLY | flags, 0644);
+    CHECK(write(fd, text, strlen(text)) == (ssize_t)strlen(text) && !close(fd));
+}
+
+static void expect_rest(int fd, const char *text)
+{
+    CHECK(read(fd, got, sizeof got) == (ssize_t)strlen(text) && !memcmp(got, text, strlen(text)) && !close(fd));
+}
+
+static void read_in_pieces(int fd)
+{
+    struct stat of_file, of_path;
+    ssize_t done = 0;
+    CHECK(!lseek(fd, 0, SEEK_SET));
+    for (ssize_t count; (count = read(fd, got + done, PIECE_BYTES)); done += count)
+        CHECK(count > 0 && lseek(fd, 0, SEEK_CUR) == done + count);
+    CHECK(done == RANDOM_BYTES && !memcmp(got, expected, RANDOM_BYTES));
+    CHECK(pread(fd, got, 10, RANDOM_BYTES - 3) == 3 && !memcmp(got, expected + RANDOM_BYTES - 3, 3));
+    CHECK(!pread(fd, got, 1, RANDOM_BYTES + 5000) && !isatty(fd) && errno == ENOTTY);
+    CHECK(!fstat(fd, &of_file) && !stat("/app/random", &of_path) && of_file.st_size == of_path.st_size);
+}
+
+static void changes_of_names(void)
+{
+    static const char *const paths[] = {"/many",        "/many/new",     "/many/file-number-1", "/many/file-number-2",
+                                        "/bin/sh",      "/etc/conf.d/a", "/etc/moved/a",        "/many/file-number-1/",
+                                        "/app/random/x"};
+    for (int step = 0; step <= 7; step++) {
+        if (step == 1)
+            write_text("/many/new", O_CREAT, "new");
+        CHECK(step != 2 || !chmod(numbered(1), 0600));
+        CHECK(step != 3 || !rename(numbered(2), numbered(1)));
+        CHECK(step != 4 || !rename("/etc/conf.d", "/etc/moved"));
+        CHECK(step != 5 || !symlink("moved", "/etc/conf.d"));
+        CHECK(step != 6 || !unlink("/usr/bin/sh"));
+        CHECK(step != 7 || !rename("/etc/moved", "/etc/other"));
+        for (size_t i = 0; i < sizeof paths / sizeof *paths; i++)
+            compare(paths[i]);
+    }
+}
+
+static void changes_of_open_files(void)
+{
+    struct stat status;
+    int fd = open_known(numbered(100));
+    CHECK(read(fd, got, 1) == 1 && write(fd, "x", 1) < 0 && errno == EBADF && !close(fd));
+    fd = open_known(numbered(101));
+    CHECK(read(fd, got, 1) == 1);
+    write_text(numbered(101), O_APPEND, "more");
+    CHECK(!fstat(fd, &status) && status.st_size == 7);
+    expect_rest(fd, "01more");
+    fd = open_known(numbered(102));
+    CHECK(!unlink(numbered(102)) && !fstat(fd, &status) && !status.st_nlink);
+    expect_rest(fd, "102");
+    fd = open_known(numbered(103));
+    CHECK(!rename(numbered(104), numbered(103)));
+    expect_rest(fd, "103");
+    fd = open_known(numbered(105));
+    CHECK(!rename(numbered(105), "/tmp/105"));
+    write_text("/tmp/105", O_TRUNC, "moved");
+    expect_rest(fd, "moved");
+    fd = open_known("/etc/conf.d/a");
+    CHECK(!rename("/etc/conf.d", "/etc/away"));
+    write_text("/etc/away/a", O_APPEND, "b");
+    expect_rest(fd, "a\nb");
+    CHECK(!rename("/etc/away", "/etc/conf.d"));
+}
+
+static void child_shares_the_position(void)
+{
+    int status;
+    const int fd = open_known(numbered(123));
+    CHECK(read(fd, got, 1) == 1);
+    if (!fork())
+        _exit(read(fd, got, 1) != 1 || got[0] != '2');
+    CHECK(wait(&status) > 0 && !status);
+    expect_rest(fd, "3");
+}
+
+/* The server has opened this one, and the program reads it under a grant of its own. */
+static void large_file_follows_its_copy(void)
+{
+    const int fd = openat(root, "app/random", O_RDONLY);
+    read_in_pieces(fd);
+    write_text("/app/random", 0, "changed");
+    memcpy(expected, "changed", strlen("changed"));
+    read_in_pieces(fd);
+}
+
+static void many_names_change(void)
+{
+    for (int i = 200; i < 300; i++) {
+        compare(numbered(i));
+        CHECK(!unlink(numbered(i)));
+        compare(numbered(i));
+    }
+}
+
+static void watch_sees_reads(void)
+{
+    const int fd = open_known("/etc/version"), queue = inotify_init1(IN_NONBLOCK);
+    CHECK(inotify_add_watch(queue, "/etc", IN_ACCESS) >= 0);
+    expect_rest(fd, "one\n");
+    CHECK(read(queue, got, sizeof got) > 0);
+}
+
+int main(int count, char **words)
+{
+    root = open("/", O_RDONLY | O_DIRECTORY);
+    CHECK(read(openat(root, "app/random", O_RDONLY), expected, RANDOM_BYTES) == RANDOM_BYTES);
+    const int random = open_known("/app/random"), changed_later = open_known(numbered(99));
+    read_in_pieces(random);
+    changes_of_open_files();
+    changes_of_names();
+    puts("ready");
+    fflush(stdout);
+    while (count > 1 && access(words[1], F_OK)) {
+        read_in_pieces(random);
+        compare(numbered(1));
+        compare("/etc/conf.d/a");
+        compare("/etc/other/a");
+    }
+    write_text(numbered(99), O_APPEND, "!");
+    expect_rest(changed_later, "99!");
+    child_shares_the_position();
+    large_file_follows_its_copy();
+    many_names_change();
+    watch_sees_reads();
+    puts("intact");
+    return 0;
+}
