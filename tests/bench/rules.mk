@@ -6,9 +6,9 @@ $(eval $(call PLAIN_PROGRAM,test/bench_faults,tests/bench/guest/faults.c tests/g
 # make bench-native: the shipped objects in a program for the host. NATIVE_ARGS="memory ciphers" runs only those parts.
 NATIVE := $(BUILD)/bench-native
 NATIVE_SEAL := $(patsubst %,lib/seal/src/%.o,chacha_avx2 cipher primitives)
-$(NATIVE)/user.o: $(PLAIN_COPY) $(LIBC)/newlib/mallocr.o \
+$(NATIVE)/user.o: $(PLAIN_COPY) $(LIBC)/shared_heap.o $(LIBC)/thread_heap.o \
   $(call user_objs,lib/base/crc32c lib/base/sha256 user/lib/images/unpack \
-    $(addprefix user/libc/,memory/malloc memory/thread_cache text/scan thread/lock)) \
+    $(addprefix user/libc/,memory/malloc text/scan thread/lock)) \
   $(addprefix $(USER)/programs/bin/fsd.dir/,$(NATIVE_SEAL) $(FS)/buffer.o) $(addprefix $(USER)/,fs/libbearssl.a libinflate.a libnewlib.a)
 $(NATIVE)/runtime.o: $(PLAIN_COPY)
 $(NATIVE)/kernel.o: $(call kernel_objects,bearssl/% lib/base/crc32c lib/base/sha256 $(NATIVE_SEAL:.o=) \

@@ -67,10 +67,18 @@ static void *answer(void *unused)
     return unused;
 }
 
-/* It is nearly always in user mode, with its state in vector registers. */
+/* It is nearly always in user mode, with its state in vector registers. It allocates enough to get its own heap. */
 static void *compute(void *unused)
 {
+    enum { BLOCKS = 600 };
+    double *blocks[BLOCKS] = {NULL};
     for (double sum = 0, steps = 0; !stopping; usleep(1000)) {
+        for (size_t i = 0; i < BLOCKS; i++) {
+            CHECK(!blocks[i] || *blocks[i] == steps);
+            free(blocks[i]);
+            CHECK((blocks[i] = malloc(sizeof **blocks + i % 64)));
+            *blocks[i] = steps + 10000;
+        }
         for (int i = 0; i < 20000; i++)
             sum += 0.5;
         CHECK(sum == (steps += 10000));

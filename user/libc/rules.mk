@@ -6,11 +6,16 @@ LIBC := $(USER)/libc
 MUSL_TREE := $(LIBC)/musl
 MUSL_INCLUDE := -isystem $(MUSL_TREE)/include
 
-LIBC_SOURCES := $(wildcard user/libc/*.[cS] user/libc/*/*.[cS] user/libc/files/*/*.c)
+# For the hottest routines. Some Intel processors do not cache a decoded branch that crosses a 32-byte boundary.
+LEAF_FLAGS := -momit-leaf-frame-pointer -mbranches-within-32B-boundaries
+
+LIBC_SOURCES := $(filter-out user/libc/allocators/%,$(wildcard user/libc/*.[cS] user/libc/*/*.[cS] user/libc/files/*/*.c))
 $(eval $(call USER_ARCHIVE,libshoal.a,$(LIBC_SOURCES),\
   -iquote user/libc $(USER_INCLUDE_C) $(MUSL_INCLUDE) $(USER_INCLUDE_OS) -isystem $(THIRD)/xxhash/src,\
   $(IDL_STAMP) $(NEWLIB_STAMP) $(MUSL_TREE).stamp $(THIRD)/xxhash/src.stamp))
 $(call user_objs,$(wildcard user/libc/stdio/*.c)): $(MUSL_TREE).stamp
+$(call user_objs,user/libc/text/scan.c): USER_INCLUDE += -iquote user/lib/plain $(LEAF_FLAGS)
+$(call user_objs,user/libc/memory/malloc.c): USER_INCLUDE += $(LEAF_FLAGS)
 build: $(USER)/libshoal.a
 
 $(THIRD)/musl/src.stamp: tools/patches/musl/versions
@@ -26,7 +31,7 @@ $(USER)/libmusl.a: $(ARCHIVES)/musl/musl.a $(MUSL_WRAPPERS)
 	@llvm-nm -uj $(MUSL_WRAPPERS) | sed -n 's/^__musl_\(.*\)/\1 &/p' >$(LIBC)/wrapped.txt
 	@llvm-objcopy --redefine-syms=$(LIBC)/wrapped.txt $< $@
 
-# newlib's allocator under the names that memory/malloc.c calls, and two tables of messages.
+# newlib's allocator, which allocators/shared_heap.c includes, and two tables of messages.
 # newlib 4 has the allocator in _mallocr.c.
 NEWLIB_SOURCE := $(THIRD)/newlib/src/newlib/libc
 $(LIBC)/newlib.stamp: user/libc/rules.mk $(call patches_of,newlib) $(THIRD)/newlib/src.stamp
@@ -36,14 +41,31 @@ $(LIBC)/newlib.stamp: user/libc/rules.mk $(call patches_of,newlib) $(THIRD)/newl
 	@tools/build/apply_patches.sh newlib $(LIBC)/newlib
 	@touch $@
 
-NEWLIB_REPAIRED := $(addprefix $(LIBC)/newlib/,mallocr.o strerror.o strsignal.o)
-$(LIBC)/newlib/mallocr.o: REPAIR_FLAGS := -fno-builtin -DINTERNAL_NEWLIB -D_LIBC \
-  $(addprefix -DDEFINE_,MALLOC FREE REALLOC MEMALIGN MALLINFO MALLOC_STATS MALLOC_USABLE_SIZE MALLOPT) \
-  $(foreach name,malloc free realloc memalign,-D_$(name)_r=heap_$(name))
+NEWLIB_REPAIRED := $(addprefix $(LIBC)/newlib/,strerror.o strsignal.o)
+NEWLIB_COMPILE = $(COMPILE) $(USER_CFLAGS) -w -D_COMPILING_NEWLIB -DREENTRANT_SYSCALLS_PROVIDED -DMISSING_SYSCALL_NAMES $(USER_INCLUDE_C)
 $(NEWLIB_REPAIRED): $(LIBC)/newlib.stamp $(NEWLIB_STAMP) $(FLAGS)
-	@$(COMPILE) $(USER_CFLAGS) -w -D_COMPILING_NEWLIB -DREENTRANT_SYSCALLS_PROVIDED -DMISSING_SYSCALL_NAMES $(REPAIR_FLAGS) \
-	  $(USER_INCLUDE_C) -iquote $(NEWLIB_SOURCE)/string -c $(@:.o=.c) -o $@
-$(USER)/libshoal.a: $(NEWLIB_REPAIRED)
+	@$(NEWLIB_COMPILE) -iquote $(NEWLIB_SOURCE)/string -c $(@:.o=.c) -o $@
+$(LIBC)/shared_heap.o: user/libc/allocators/shared_heap.c $(LIBC)/newlib.stamp $(NEWLIB_STAMP) $(FLAGS) | $(IDL_STAMP)
+	@$(NEWLIB_COMPILE) -fno-builtin -D_LIBC -isystem $(LIBC)/newlib $(USER_INCLUDE_OS) -c $< -o $@
+
+# The port uses mimalloc's internal names. Debian 13 has only an alpha release, so both take Debian 12's.
+MIMALLOC := $(THIRD)/mimalloc/src
+$(MIMALLOC).stamp:
+	@tools/build/fetch.sh mimalloc bookworm && touch $@
+lint-needs: $(MIMALLOC).stamp $(LIBC)/newlib.stamp
+
+# mimalloc's names are local, so that a program can have a copy of its own. It includes <sys/syscall.h> only for NUMA on Linux.
+$(LIBC)/mimalloc.o: user/libc/allocators/thread_heap.c $(MIMALLOC).stamp $(NEWLIB_STAMP) $(FLAGS) | $(IDL_STAMP)
+	@mkdir -p $(LIBC)/mimalloc/sys && touch $(LIBC)/mimalloc/sys/syscall.h
+	@$(COMPILE) $(USER_CFLAGS) $(WARN) $(LEAF_FLAGS) -iquote user/libc $(USER_INCLUDE_C) $(USER_INCLUDE_OS) \
+	  -isystem $(MIMALLOC)/src -isystem $(MIMALLOC)/include -isystem $(LIBC)/mimalloc -c $< -o $@
+$(LIBC)/thread_heap.o: $(LIBC)/mimalloc.o
+	@llvm-objcopy --wildcard --keep-global-symbol='libc_thread_heap*' $< $@
+-include $(LIBC)/shared_heap.d $(LIBC)/mimalloc.d
+$(USER)/libshoal.a: $(NEWLIB_REPAIRED) $(LIBC)/shared_heap.o $(LIBC)/thread_heap.o
+
+# The library refers to thread_heap.o only weakly. These programs link it, and shoal-cc links it into every program.
+$(addprefix $(USER)/programs/bin/,lua sqlite3 test_libc traveller): $(LIBC)/thread_heap.o
 
 # What the other two archives define is local in newlib's, so that no order of linking can pick the wrong one.
 $(USER)/libnewlib.a: $(USER)/libshoal.a $(USER)/libmusl.a $(NEWLIB_STAMP)

@@ -8,6 +8,7 @@
 
 #define COUNT(array) (sizeof(array) / sizeof *(array))
 #define NO_TARGET    0.0
+#define TARGET       1.5 /* of the C library's routines */
 
 enum { AREA_BYTES = 65 << 20 };
 extern uint8_t *source, *destination; /* each has AREA_BYTES, and starts a page */

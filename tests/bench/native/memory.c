@@ -3,8 +3,6 @@
 
 #include "contest.h"
 
-#define TARGET 1.5
-
 typedef void *copier(void *, const void *, size_t);
 typedef void *filler(void *, int, size_t);
 copier user_memcpy, user_memmove, runtime_memcpy, kernel_memcpy, kernel_memmove, kernel_usercopy;
@@ -114,11 +112,11 @@ void measure_strings(void)
 {
     static const size_t sizes[] = {16, 256, 4096};
     static const struct contest contests[] = {
-        {"strlen", "glibc", run_strlen, user_strlen, strlen, NO_TARGET},
-        {"strchr", "glibc", run_strchr, user_strchr, strchr, NO_TARGET},
-        {"strcmp", "glibc", run_strcmp, user_strcmp, strcmp, NO_TARGET},
-        {"memchr", "glibc", run_memchr, user_memchr, memchr, NO_TARGET},
-        {"memcmp", "glibc", run_memcmp, user_memcmp, memcmp, NO_TARGET},
+        {"strlen", "glibc", run_strlen, user_strlen, strlen, TARGET},
+        {"strchr", "glibc", run_strchr, user_strchr, strchr, TARGET},
+        {"strcmp", "glibc", run_strcmp, user_strcmp, strcmp, TARGET},
+        {"memchr", "glibc", run_memchr, user_memchr, memchr, TARGET},
+        {"memcmp", "glibc", run_memcmp, user_memcmp, memcmp, TARGET},
         {"kernel memcmp", "glibc", run_memcmp, kernel_memcmp, memcmp, NO_TARGET},
     };
     for (size_t c = 0; c < COUNT(contests); c++)

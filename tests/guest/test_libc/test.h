@@ -24,6 +24,7 @@ void test_pipes(void);
 void test_environment(void);
 void test_clocks(void);
 void test_threads(void);
+void test_thread_heaps(void);
 void test_signals(void);
 void test_sockets(void);
 void test_strings(void);

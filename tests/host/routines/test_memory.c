@@ -9,12 +9,14 @@ copier user_memmove, runtime_memmove, kernel_memmove;
 filler user_memset, runtime_memset, kernel_memset;
 bool kernel_usercopy(void *, const void *, size_t);
 __typeof__(strlen) user_strlen;
+__typeof__(strnlen) user_strnlen;
 __typeof__(strchr) user_strchr;
 __typeof__(strcmp) user_strcmp;
 __typeof__(strncmp) user_strncmp;
 __typeof__(memchr) user_memchr;
 __typeof__(memcmp) user_memcmp, kernel_memcmp;
 
+extern uint8_t user_shoal_vector_bytes;
 uint8_t runtime_shoal_vector_bytes = 16;
 
 enum { PAGE = 4096, SMALL = 2 * PAGE, LONGEST = 2200, LARGE = 34 << 20 };
@@ -96,6 +98,7 @@ static void check_strings(char *a, char *b, size_t length)
     a[length] = 0;
     strcpy(b, a);
     CHECK_EQUAL(user_strlen(a), length);
+    CHECK(user_strnlen(a, SIZE_MAX) == length && user_strnlen(a, length / 2) == length / 2);
     CHECK(user_strchr(a, 0) == a + length && !user_strchr(a, 0xe9));
     CHECK(user_memchr(a, 0, SIZE_MAX) == a + length && !user_memchr(a, 0xe9, length + 1));
     CHECK(user_strcmp(a, b) == 0 && user_memcmp(a, b, length + 1) == 0 && kernel_memcmp(a, b, length + 1) == 0);
@@ -113,13 +116,15 @@ static void check_strings(char *a, char *b, size_t length)
         a[i] = 'a';
     }
     a[length] = b[length] = 'a';
+    CHECK(user_strnlen(a, length + 1) == length + 1);
     CHECK(user_strncmp(a, b, length + 1) == 0 && user_strncmp(ours + SMALL, theirs + SMALL, 0) == 0);
 }
 
 static void test_strings_at_the_edges_of_pages(void)
 {
-    for (size_t length = 0; length < 150; length++) {
-        const size_t places[] = {0, 7, PAGE - 40, PAGE - 1, SMALL - length - 1}, count = sizeof places / sizeof *places;
+    for (size_t length = 0; length < 600; length += length < 170 ? 1 : 31) {
+        const size_t places[] = {0, 7, PAGE - 141, PAGE - 40, PAGE - 1, SMALL - length - 1};
+        const size_t count = sizeof places / sizeof *places;
         for (size_t a = 0; a < count; a++)
             for (size_t b = 0; b < count; b++)
                 check_strings(ours + places[a], theirs + places[b], length);
@@ -132,6 +137,10 @@ int main(void)
     make_areas(SMALL);
     RUN(test_every_length_with_and_without_overlap);
     RUN(test_strings_at_the_edges_of_pages);
+    const uint8_t widest = user_shoal_vector_bytes;
+    user_shoal_vector_bytes = 16;
+    RUN(test_strings_at_the_edges_of_pages);
+    user_shoal_vector_bytes = widest;
     make_areas(LARGE);
     RUN(test_ranges_that_bypass_the_cache);
     return 0;

@@ -2,12 +2,13 @@
  *
  * - The ends of a range are moved with accesses that may overlap the middle, so nothing loops over single bytes.
  * - Every byte is loaded before a store can change it, so one function serves as memcpy and as memmove.
- * - The choice of AVX is made once. It stays valid, because a task moves only between nodes with equal CPU features.
  * - The functions are weak, so that a program can define one of them and still use the others. */
 #include <cpuid.h>
 #include <stdbool.h>
 #include <stdint.h>
 #include <string.h>
+
+#include "vector_width.h"
 
 #define INLINE static inline __attribute__((always_inline))
 #define SSE    static __attribute__((noinline, force_align_arg_pointer)) /* it spills vectors to the stack */
@@ -22,22 +23,21 @@ typedef aligned_vector __attribute__((aligned(1))) vector; /* two registers with
 enum { VECTOR = sizeof(vector), SHORT = 2 * VECTOR, EDGE = 4 * VECTOR, STRIDE = 2 * EDGE };
 enum { UNCACHED_BYTES = 16 << 20 }; /* longer ranges bypass the cache, which they would only empty */
 
-/* The widest register to use, or 0 before the first long range. A program that must not use AVX defines it as 16. */
 __attribute__((weak)) uint8_t shoal_vector_bytes;
 
-static __attribute__((noinline, cold)) void choose_vectors(void)
+__attribute__((noinline)) void shoal_choose_vectors(void)
 {
     enum { SSE_AND_AVX_STATE = 6 };
     uint32_t state = 0, a, b, c, d;
     __cpuid(1, a, b, c, d);
     if ((c & bit_OSXSAVE) && (c & bit_AVX))
         __asm__ volatile("xgetbv" : "=a"(state), "=d"(d) : "c"(0));
-    __atomic_store_n(&shoal_vector_bytes, (state & SSE_AND_AVX_STATE) == SSE_AND_AVX_STATE ? 32 : 16, __ATOMIC_RELAXED);
-}
-
-INLINE uint8_t vector_bytes(void)
-{
-    return __atomic_load_n(&shoal_vector_bytes, __ATOMIC_RELAXED);
+    bool has_avx2 = (state & SSE_AND_AVX_STATE) == SSE_AND_AVX_STATE;
+    if (has_avx2) {
+        __cpuid_count(7, 0, a, b, c, d);
+        has_avx2 = b & bit_AVX2;
+    }
+    __atomic_store_n(&shoal_vector_bytes, has_avx2 ? 32 : 16, __ATOMIC_RELAXED);
 }
 
 /* If the compiler sees that a function returns its argument, it no longer makes tail calls to it. */
@@ -129,7 +129,7 @@ AVX void *move_with_avx(void *to, const void *from, size_t bytes)
 SSE void *move_with_sse(void *to, const void *from, size_t bytes)
 {
     if (!vector_bytes())
-        choose_vectors();
+        shoal_choose_vectors();
     return move_long(opaque(to), from, bytes);
 }
 
@@ -198,7 +198,7 @@ AVX void *fill_with_avx(void *to, uint64_t word, size_t bytes)
 SSE void *fill_with_sse(void *to, uint64_t word, size_t bytes)
 {
     if (!vector_bytes())
-        choose_vectors();
+        shoal_choose_vectors();
     return fill_long(opaque(to), word, bytes);
 }
 

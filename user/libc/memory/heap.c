@@ -12,6 +12,7 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
+#include "memory/heaps.h"
 #include "memory/mapping.h"
 
 #define STEP_BYTES (256ull * 1024)
@@ -28,10 +29,11 @@ static uint64_t mapped_bytes(uint64_t start, uint64_t end, bool only_data)
     return total;
 }
 
-/* The heap, and the mappings that the kernel placed. */
+/* The heaps, and the mappings that the kernel placed. */
 static uint64_t counted_bytes(bool only_data)
 {
-    return heap_end - HEAP_VA + mapped_bytes(LOW_MAPS_VA, STARTUP_VA, only_data) +
+    const uint64_t in_threads = libc_thread_heaps_estimate ? libc_thread_heaps_estimate() : 0;
+    return heap_end - HEAP_VA + in_threads + mapped_bytes(LOW_MAPS_VA, STARTUP_VA, only_data) +
            mapped_bytes(HIGH_MAPS_VA, UINT64_MAX, only_data);
 }
 

@@ -1,4 +1,4 @@
-/* malloc and its kin, on newlib's allocator, whose functions user/libc/rules.mk names heap_*.
+/* malloc and its kin, on the allocators of heaps.h.
  *
  * A program replaces them by defining malloc, free, realloc and, if it needs them, calloc and the aligned ones.
  * newlib's own calls (_malloc_r and so on) then reach the replacement too. */
@@ -8,14 +8,16 @@
 #include <sys/param.h>
 #include <unistd.h>
 
+#include "memory/heaps.h"
 #include "memory/mapping.h"
-#include "memory/thread_cache.h"
 
 #define REPLACEABLE __attribute__((weak, no_builtin))
 
 /* From this size on calloc looks for pages that are still zero, and from that one it drops used pages. */
 #define LOOK_BYTES    (2 * PAGE_BYTES)
 #define DISCARD_BYTES (1u << 20)
+/* A thread with a heap of its own clears a block up to this size, rather than take the shared heap's lock. */
+#define CLEARED_BYTES (128u << 10)
 
 static void *fail(int error)
 {
@@ -23,15 +25,32 @@ static void *fail(int error)
     return NULL;
 }
 
+static void *from_thread_heap(size_t alignment, size_t bytes)
+{
+    return libc_thread_heap_allocate ? libc_thread_heap_allocate(alignment, bytes) : NULL;
+}
+
+__attribute__((noinline)) void *libc_shared_heap_malloc(size_t bytes)
+{
+    return heap_malloc(_REENT, bytes) ?: fail(ENOMEM);
+}
+
 void *libc_malloc(size_t bytes)
 {
-    void *block = libc_cache_malloc(bytes);
-    return block ? block : fail(ENOMEM);
+    return libc_thread_heap_malloc ? libc_thread_heap_malloc(bytes) : libc_shared_heap_malloc(bytes);
+}
+
+static __attribute__((noinline)) void free_in_shared_heap(void *block)
+{
+    heap_free(_REENT, block);
 }
 
 void libc_free(void *block)
 {
-    libc_cache_free(block);
+    if (is_in_thread_heap(block))
+        libc_thread_heap_free(block);
+    else if (block)
+        free_in_shared_heap(block);
 }
 
 void *malloc(size_t bytes) __attribute__((weak, alias("libc_malloc")));
@@ -43,11 +62,31 @@ static bool is_replaced(void)
     return in_use != libc_malloc;
 }
 
-REPLACEABLE void *realloc(void *block, size_t bytes)
+/* mimalloc cannot resize a block in place. A block stays where it is while it is at least half used. */
+static void *resize_in_thread_heap(void *block, size_t bytes)
 {
+    const size_t usable = libc_thread_heap_usable_size(block);
+    if (bytes <= usable && bytes >= usable / 2)
+        return block;
+    void *moved = libc_malloc(bytes);
+    if (!moved)
+        return bytes <= usable ? block : NULL;
+    memcpy(moved, block, MIN(bytes, usable));
+    libc_thread_heap_free(block);
+    return moved;
+}
+
+void *libc_realloc(void *block, size_t bytes)
+{
+    if (!block)
+        return libc_malloc(bytes);
+    if (is_in_thread_heap(block))
+        return resize_in_thread_heap(block, bytes);
     void *moved = heap_realloc(_REENT, block, bytes);
     return moved || !bytes ? moved : fail(ENOMEM);
 }
+
+void *realloc(void *block, size_t bytes) __attribute__((weak, alias("libc_realloc")));
 
 static void clear(char *at, char *end)
 {
@@ -62,8 +101,12 @@ static void clear(char *at, char *end)
 /* What lies above the end of the heap is zero. */
 static void *allocate_zeros(size_t bytes)
 {
+    char *block = bytes <= CLEARED_BYTES ? from_thread_heap(0, bytes) : NULL;
+    if (block)
+        return memset(block, 0, bytes);
     __malloc_lock(NULL);
-    char *fresh = sbrk(0), *block = libc_malloc(bytes);
+    char *fresh = sbrk(0);
+    block = libc_shared_heap_malloc(bytes);
     __malloc_unlock(NULL);
     if (block && block < fresh)
         clear(block, MIN(block + bytes, fresh));
@@ -88,8 +131,9 @@ REPLACEABLE void *memalign(size_t alignment, size_t bytes)
         return fail(EINVAL);
     if (alignment <= _Alignof(max_align_t))
         return malloc(bytes);
-    void *block =
-        is_replaced() || MAX(alignment, bytes) > PTRDIFF_MAX / 2 ? NULL : heap_memalign(_REENT, alignment, bytes);
+    if (is_replaced() || MAX(alignment, bytes) > PTRDIFF_MAX / 2)
+        return fail(ENOMEM);
+    void *block = from_thread_heap(alignment, bytes) ?: heap_memalign(_REENT, alignment, bytes);
     return block ? block : fail(ENOMEM);
 }
 
@@ -132,4 +176,25 @@ void *_memalign_r(struct _reent *thread, size_t alignment, size_t bytes)
 void _free_r(struct _reent *thread, void *block)
 {
     free(block);
+}
+
+size_t _malloc_usable_size_r(struct _reent *thread, void *block)
+{
+    return is_in_thread_heap(block) ? libc_thread_heap_usable_size(block) : heap_usable_size(thread, block);
+}
+
+struct mallinfo _mallinfo_r(struct _reent *thread)
+{
+    struct mallinfo info = heap_mallinfo(thread);
+    const size_t in_threads = libc_thread_heaps_used ? libc_thread_heaps_used() : 0;
+    info.arena += in_threads;
+    info.uordblks += in_threads;
+    return info;
+}
+
+int _malloc_trim_r(struct _reent *thread, size_t kept_bytes)
+{
+    if (libc_thread_heap_trim)
+        libc_thread_heap_trim();
+    return heap_trim(thread, kept_bytes);
 }

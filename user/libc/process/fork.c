@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "math/control.h"
+#include "memory/heaps.h"
 #include "process.h"
 
 struct fork_handlers {
@@ -106,10 +107,14 @@ static pid_t fork_held(const struct clone_loan *loan)
         return -1;
     library_state_lock();
     __malloc_lock(_REENT);
+    if (libc_thread_heaps_pause)
+        libc_thread_heaps_pause();
     libc_lock();
     __atomic_add_fetch(&fork_count, 1, __ATOMIC_SEQ_CST);
     struct sys_result r = clone_onto(child.budget, loan);
     libc_unlock();
+    if (libc_thread_heaps_resume)
+        libc_thread_heaps_resume();
     __malloc_unlock(_REENT);
     library_state_unlock();
     if (!r.err && !r.value) {

@@ -47,11 +47,17 @@ static inline void signals_hold(void)
     __atomic_signal_fence(__ATOMIC_SEQ_CST);
 }
 
-static inline void signals_release(void)
+/* signals_release, except that the caller must call signals_run_due if this returns true. */
+static inline bool signals_release_only(void)
 {
     volatile struct signal_control *control = signal_control_of(os_ipc_buffer());
     __atomic_signal_fence(__ATOMIC_SEQ_CST);
-    if (--control->held == 0 && control->due)
+    return --control->held == 0 && control->due;
+}
+
+static inline void signals_release(void)
+{
+    if (signals_release_only())
         signals_run_due();
 }
 

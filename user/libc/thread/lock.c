@@ -6,6 +6,7 @@
 #include <string.h>
 #include <sys/lock.h>
 
+#include "memory/heaps.h"
 #include "process/process.h"
 
 struct __lock {
@@ -86,6 +87,8 @@ static __thread struct _reent own;
 void libc_thread_start(void)
 {
     current = with_streams(_GLOBAL_REENT);
+    if (libc_thread_heap_allow)
+        libc_thread_heap_allow();
 }
 
 struct _reent *__getreent(void)

@@ -8,7 +8,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "memory/thread_cache.h"
+#include "memory/heaps.h"
 #include "process/process.h"
 #include "thread/pthread_block.h"
 
@@ -88,7 +88,8 @@ void pthread_exit(void *result)
     if (block != &foreign && __atomic_sub_fetch(&living, 1, __ATOMIC_ACQ_REL) == 0)
         exit(0);
     signals_mask(0, UINT64_MAX);
-    libc_cache_close();
+    if (libc_thread_heap_close)
+        libc_thread_heap_close();
     block->result = result;
     if (__atomic_fetch_or(&block->state, THREAD_ENDED, __ATOMIC_ACQ_REL) & THREAD_DETACHED)
         release_detached(block);
@@ -99,7 +100,8 @@ void pthread_exit(void *result)
 
 static _Noreturn void run(void)
 {
-    libc_cache_open();
+    if (libc_thread_heap_allow)
+        libc_thread_heap_allow();
     float_control_set(self->float_control);
     signals_mask(UINT64_MAX, self->mask);
     pthread_exit(self->entry(self->argument));
