@@ -17,7 +17,7 @@ from .row import Row
 
 PEER_RATIOS = {"write": 1.0, "read": 1.0, "create": 3.0, "stat": 3.0}
 UNITS = {"write": "MiB/s", "read": "MiB/s", "create": "files/s", "stat": "files/s"}
-LINEAR_RATIO = 0.75  # the rate at full size, over the rate at a tenth of it
+LINEAR_RATIO, CREATE_RATIO = 0.75, 0.9  # the rate at full size, over the rate at a tenth of it
 PEER_MEMORY = 2048  # MiB on both sides; MooseFS runs out of memory with 1,024
 SCALE_PROCESSES = 8  # that create and stat the files of the scale run
 SETTLE_S = 5  # a new file system starts with a repair pass
@@ -89,7 +89,8 @@ def compare_sizes(mebibytes: int, files: int) -> Iterator[Row]:
                                              processes=SCALE_PROCESSES)
     for mode, unit in UNITS.items():
         yield Row(f"{mode} with {mebibytes:,} MiB and {files:,} files, {unit}", full[mode], "at least", kind=Kind.TIME)
-        yield Row("That rate, against the rate at a tenth of the size", full[mode] / tenth[mode], "at least", LINEAR_RATIO,
+        yield Row("That rate, against the rate at a tenth of the size", full[mode] / tenth[mode], "at least",
+                  CREATE_RATIO if mode == "create" else LINEAR_RATIO,
                   kind=Kind.RATIO)
     yield no_elections(elections)
 
