@@ -23,6 +23,11 @@ uint64_t host_now(void)
     return SECOND;
 }
 
+void host_copy(void *to, struct slice from)
+{
+    memcpy(to, from.at, from.bytes);
+}
+
 uint64_t host_checksum(struct slice bytes)
 {
     return checksum(bytes, 0);

@@ -56,6 +56,11 @@ void pause_node(uint32_t node, uint64_t duration)
     world.nodes[node].paused_time += duration;
 }
 
+void host_copy(void *to, struct slice from)
+{
+    memcpy(to, from.at, from.bytes);
+}
+
 uint64_t host_checksum(struct slice bytes)
 {
     pause_for(MILLISECOND / 100);

@@ -60,7 +60,8 @@ uint64_t host_now(void);
 uint64_t host_calendar_time(void);
 struct host_clocks host_clocks(struct fs *fs);
 uint64_t host_random(void);
-uint64_t host_checksum(struct slice bytes); /* blocks: checksum() with seed 0, while other tasks use other cores */
+uint64_t host_checksum(struct slice bytes);  /* blocks: checksum() with seed 0, while other tasks use other cores */
+void host_copy(void *to, struct slice from); /* blocks likewise */
 void host_log_at(struct fs *fs, enum log_severity severity, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 #define host_log(fs, ...)         host_log_at(fs, LOG_SEVERITY_INFO, __VA_ARGS__)
@@ -78,7 +79,7 @@ void host_send(struct fs *fs, struct envelope *envelope);
 /* A cache of valid chunks, which may forget any of them at any time. */
 void host_cache_put(struct fs *fs, uint64_t id, const struct buffer *chunk);
 bool host_cache_has(struct fs *fs, uint64_t id);
-struct buffer *host_cache_get(struct fs *fs, uint64_t id); /* NULL: it is not there */
+struct buffer *host_cache_get(struct fs *fs, uint64_t id); /* blocks. NULL: it is not there */
 
 /* The memory of shared mappings. A page is missing, cached or pinned, and the host may evict a cached one at any time.
  * Programs store only to pinned pages, also while a task runs. For any other access to the pages of `file`, the host

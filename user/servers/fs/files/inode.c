@@ -26,15 +26,18 @@ err_t inode_decode(struct value *value, struct inode *inode)
         return E_NOT_SUPPORTED;
     if (!slice_get(value->payload, &inode->fields, sizeof inode->fields))
         return E_CORRUPT;
-    struct slice rest = slice_from(value->payload, sizeof inode->fields);
-    for (size_t i = 0; i < PARTS; i++) {
+    const uint8_t *at = (const uint8_t *)value->payload.at + sizeof inode->fields;
+    const uint8_t *end = (const uint8_t *)value->payload.at + value->payload.bytes;
+    for (size_t i = 0; i < PARTS && (i < REQUIRED_PARTS || at < end); i++) {
         uint16_t bytes;
-        if (i >= REQUIRED_PARTS && !rest.bytes)
-            break;
-        if (!slice_get(rest, &bytes, sizeof bytes) || rest.bytes - sizeof bytes < bytes)
+        if ((size_t)(end - at) < sizeof bytes)
             return E_CORRUPT;
-        inode->parts[i] = (struct slice){slice_from(rest, sizeof bytes).at, bytes};
-        rest = slice_from(rest, sizeof bytes + bytes);
+        __builtin_memcpy(&bytes, at, sizeof bytes);
+        at += sizeof bytes;
+        if (end - at < bytes)
+            return E_CORRUPT;
+        inode->parts[i] = (struct slice){at, bytes};
+        at += bytes;
     }
     return inode->fields.level <= TREE_LEVEL_MAX ? E_OK : E_CORRUPT;
 }

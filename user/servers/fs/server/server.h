@@ -26,6 +26,8 @@
 /* Makes a call to another process and lets other tasks run meanwhile. */
 #define UNLOCKED(call) (tasks_unlock(), tasks_relock(call))
 
+#define PARALLEL_COPY_BYTES (16u << 10) /* a smaller copy does not pay for releasing the lock */
+
 struct peer_address {
     uint32_t ipv4;
     uint64_t boot;

@@ -270,7 +270,7 @@ static err_t read_block(struct file *file, uint64_t index, size_t start, uint8_t
     }
     struct slice base = slice_from(!chunk && index == 0 ? file->inode.data : chunk_data(chunk), start);
     size_t present = smaller(base.bytes, bytes);
-    memcpy(to, base.at, present);
+    host_copy(to, (struct slice){base.at, present});
     memset(to + present, 0, bytes - present);
     patches_apply(delta_patches(delta), offset, to, bytes);
     if (!block || !block->chunk)

@@ -183,6 +183,17 @@ uint64_t host_checksum(struct slice bytes)
     return sum;
 }
 
+void host_copy(void *to, struct slice from)
+{
+    if (from.bytes < PARALLEL_COPY_BYTES) {
+        memcpy(to, from.at, from.bytes);
+        return;
+    }
+    tasks_unlock();
+    memcpy(to, from.at, from.bytes);
+    tasks_lock();
+}
+
 uint64_t host_random(void)
 {
     uint64_t value = host_now();

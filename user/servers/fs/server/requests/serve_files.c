@@ -190,6 +190,21 @@ static err_t write_slice(struct request *r, uint64_t offset, struct slice data)
     return events_after(opener_write(o, offset, data, request_origin(r)), o, data.bytes ? IN_MODIFY : 0);
 }
 
+static err_t copy_lent_now(const struct request *r, uint32_t bytes, bool to_caller)
+{
+    if (to_caller)
+        return lent_write(r->reply, 0, request_scratch(r), bytes);
+    return lent_read(r->reply, 0, request_scratch(r), bytes);
+}
+
+/* Between the scratch memory and the caller's. */
+static err_t copy_lent(const struct request *r, uint32_t bytes, bool to_caller)
+{
+    if (bytes < PARALLEL_COPY_BYTES)
+        return copy_lent_now(r, bytes, to_caller);
+    return UNLOCKED(copy_lent_now(r, bytes, to_caller));
+}
+
 static err_t on_read(struct request *r, const struct file_read_in *in, struct file_read_out *out)
 {
     out->data = request_scratch(r);
@@ -199,7 +214,7 @@ static err_t on_read(struct request *r, const struct file_read_in *in, struct fi
 static err_t on_read_bulk(struct request *r, const struct file_read_bulk_in *in, struct file_read_bulk_out *out)
 {
     TRY(read_to_scratch(r, in->offset, smaller(in->data_length, IPC_LENT_MAX), &out->count));
-    return lent_write(r->reply, 0, request_scratch(r), out->count);
+    return copy_lent(r, out->count, true);
 }
 
 static err_t on_write(struct request *r, const struct file_write_in *in, struct file_write_out *out)
@@ -211,7 +226,7 @@ static err_t on_write(struct request *r, const struct file_write_in *in, struct 
 static err_t on_write_bulk(struct request *r, const struct file_write_bulk_in *in, struct file_write_bulk_out *out)
 {
     out->written = (uint32_t)smaller(in->data_length, IPC_LENT_MAX);
-    TRY(lent_read(r->reply, 0, request_scratch(r), out->written));
+    TRY(copy_lent(r, out->written, false));
     return write_slice(r, in->offset, (struct slice){request_scratch(r), out->written});
 }
 
