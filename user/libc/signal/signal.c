@@ -54,13 +54,15 @@ static struct sigaction exchange(int number, const struct sigaction *action)
     load_inherited();
     struct sigaction before = actions[number];
     if (action) {
+        const uint64_t was_ignored = ignored, was_caught = caught, was_on_stack = on_stack;
         actions[number] = *action;
         actions[number].sa_flags &= KNOWN_FLAGS;
         actions[number].sa_mask &= ~(SIGNAL_BIT(SIGKILL) | SIGNAL_BIT(SIGSTOP));
         set_bit(&ignored, number, action->sa_handler == SIG_IGN);
         set_bit(&caught, number, action->sa_handler != SIG_IGN && action->sa_handler != SIG_DFL);
         set_bit(&on_stack, number, action->sa_flags & SA_ONSTACK);
-        os_control(os_process(), OP_PROCESS_ACTIONS, ignored, caught, on_stack, (uint64_t)signal_entry);
+        if (ignored != was_ignored || caught != was_caught || on_stack != was_on_stack) /* a new child resets all */
+            os_control(os_process(), OP_PROCESS_ACTIONS, ignored, caught, on_stack, (uint64_t)signal_entry);
     }
     libc_unlock();
     return before;
