@@ -92,3 +92,8 @@ op open_known 47 "On a root: open for reading the image's regular file `inode`, 
   in  string path[240]
   out handle file
   fail E_INVALID, E_FULL, E_NO_MEMORY
+
+op look_up 48 "On a root: as names.attributes, but the answer is a struct known_path, which the table gets too. One without marks depends on the layer, and has only attributes"
+  in  string path[240]
+  out bytes entry[256]
+  fail E_NO_ENTRY, E_NOT_DIRECTORY, E_SYMLINK, E_INVALID

@@ -17,7 +17,7 @@
 
 #define CHECK(condition) ((condition) ? (void)0 : err(1, "line %d: %s", __LINE__, #condition))
 
-enum { RANDOM_BYTES = 300001, PIECE_BYTES = 4099, WARM_ROUNDS = 8 };
+enum { RANDOM_BYTES = 300001, PIECE_BYTES = 4099, WARM_ROUNDS = 16 };
 
 static int root;
 static char expected[RANDOM_BYTES], got[RANDOM_BYTES + 1];

@@ -58,6 +58,15 @@ def test_workload(cluster, command, packages):
     assert (done.status, done.text.splitlines()[-1:]) == (0, ["all done"]), done.text + cluster.exec(1, "log | grep Linux").text
 
 
+def test_proc_shows_a_file_that_a_program_reads_from_its_image_by_itself(cluster):
+    holder = "import os, time; os.dup2(os.open(os.__file__, 0), 9); f = open(os.__file__); "
+    holder += "print(os.getpid(), f.fileno(), flush=True); time.sleep(999)"
+    script = (f"coproc python3 -c {shlex.quote(holder)}; read pid n <&${{COPROC[0]}}; p=/proc/$pid/fd; "
+              "[ $(readlink $p/$n) = $(readlink $p/9) ] && cmp $p/$n $p/9 && basename $(readlink $p/$n); kill $pid")
+    done = cluster.exec(1, f"image run {image_of(cluster, PYTHON)} bash -c {shlex.quote(script)}", HANG_S)
+    assert done.text.split() == ["os.py"]
+
+
 def test_java_sees_its_cpu_limit(cluster):
     image = image_of(cluster, (*SHELL, "default-jdk-headless"))
     done = cluster.exec(1, f"run --cpu 1 --mem 300M --image {image} java -Xlog:gc+init -version", HANG_S)

@@ -14,6 +14,7 @@ if TYPE_CHECKING:
 
 PYTHON = "Python with numpy"
 FILE_CORES, OTHER_CORES = 64, 16
+NODE_CPUS = 128  # beyond these, a single interrupt would decide the figure
 OTHERS = (PYTHON, "starting a process", "round trip over loopback")
 
 
@@ -35,5 +36,5 @@ def full(bench: "Bench") -> list[Row]:
         title = name if name.startswith(("stat ", "open ", "read ")) else name[0].upper() + name[1:]
         counted = Row(title, cost.instructions, linux=linux.get(name))
         rows += [counted._replace(relation="ratio at most", target=1) if name == PYTHON else counted,
-                 Row(f"{title}: cores", cost.cores(), "at least", OTHER_CORES if name in OTHERS else FILE_CORES)]
+                 Row(f"{title}: cores", min(cost.cores(), NODE_CPUS), "at least", OTHER_CORES if name in OTHERS else FILE_CORES)]
     return rows

@@ -11,8 +11,6 @@ static err_t find(const struct request *r, handle_t directory, const char *text,
     const struct vfs v = layer_vfs(layer_of(r), vfs_ids_of(r));
     struct vfs_path path;
     struct vfs_place p;
-    if (known_takes(r, text, follow))
-        return known_find(layer_of(r), text, entry_out);
     err_t err = vfs_path_of(r, directory, text, follow, &path);
     if (!err && !(err = vfs_find(&v, &path, &p)))
         *entry_out = entry_of(&p.node);
@@ -240,10 +238,6 @@ static err_t serve_open(struct request *r, const struct directory_open_at_in *in
     const struct vfs v = layer_vfs(l, vfs_ids_of(r));
     struct vfs_path path;
     struct vfs_place p;
-    struct entry *known;
-    const bool only_reads = (in->flags & ~(uint32_t)OPEN_NO_WAIT) == OPEN_READ;
-    if (only_reads && known_takes(r, in->path, in->follow) && known_find(l, in->path, &known) == E_NO_ENTRY)
-        return E_NO_ENTRY;
     err_t err = vfs_path_of(r, in->directory, in->path, in->follow, &path);
     if (err || (err = vfs_open(&v, &path, in->flags, in->mode, &p)))
         return err;

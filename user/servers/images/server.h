@@ -78,10 +78,7 @@ err_t serve_locate(struct request *r, const struct images_locate_in *in, struct 
 /* known.c */
 err_t serve_known_paths(struct request *r, const struct images_known_paths_in *in, struct images_known_paths_out *out);
 err_t serve_open_known(struct request *r, const struct images_open_known_in *in, struct images_open_known_out *out);
-/* Whether the table should get the answer for a request's path. */
-bool known_takes(const struct request *r, const char *path, bool follow);
-/* Finds such a path, and adds the answer to the table unless it depends on the layer. */
-err_t known_find(struct layer *l, const char *path, struct entry **entry_out);
+err_t serve_look_up(struct request *r, const struct images_look_up_in *in, struct images_look_up_out *out);
 void known_note_lookup(const struct layer *l, const struct entry *directory, const char *name);
 
 /* environments.c. All block, and are called without a layer's mutex. */

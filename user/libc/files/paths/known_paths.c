@@ -64,6 +64,7 @@ static bool copy_from_image(uint64_t at, void *to, uint32_t count)
 
 /* ---- lookups ---- */
 
+/* E_NOT_FOUND: the table lacks it. E_NOT_SUPPORTED: it does not apply. */
 static err_t copy_entry(const char *path, size_t length, struct known_path *entry_out)
 {
     struct known_bucket bucket;
@@ -72,10 +73,10 @@ static err_t copy_entry(const char *path, size_t length, struct known_path *entr
     if (err)
         return err;
     const struct known_path *entry = known_bucket_find(&bucket, key, table.user);
-    if (!entry || !known_path_applies(entry, &changes))
+    if (!entry)
         return E_NOT_FOUND;
     *entry_out = *entry;
-    return E_OK;
+    return known_path_applies(entry, &changes) ? E_OK : E_NOT_SUPPORTED;
 }
 
 static bool is_pausing(void)
@@ -87,7 +88,8 @@ static bool is_pausing(void)
 static void take_attributes(const struct known_path *entry, struct file_attributes *attributes_out)
 {
     *attributes_out = entry->attributes;
-    attributes_out->inode |= table.inode_base;
+    if (entry->mark_count)
+        attributes_out->inode |= table.inode_base;
 }
 
 /* The server checks a process's own ids, and every layer has a /tmp of its own. */
@@ -105,6 +107,8 @@ static err_t look_up(const char *path, struct known_path *entry_out)
     err_t err = has_grant() ? copy_entry(path, length, entry_out) : E_BAD_HANDLE;
     if (err == E_BAD_HANDLE && ask_for_grant())
         err = copy_entry(path, length, entry_out);
+    if (err == E_NOT_FOUND)
+        return images_look_up(shoal_root(), DEADLINE_NEVER, path, entry_out, sizeof *entry_out, NULL);
     if (err)
         return E_NOT_SUPPORTED;
     return entry_out->attributes.kind ? E_OK : E_NO_ENTRY;
@@ -133,7 +137,8 @@ err_t libc_known_open(const struct start *s, struct known_file **file_out)
     signals_release();
     if (err)
         return err;
-    struct known_file *file = entry.attributes.kind == FILE_REGULAR ? libc_malloc(sizeof *file) : NULL;
+    const bool may_stay_closed = entry.attributes.kind == FILE_REGULAR && entry.mark_count;
+    struct known_file *file = may_stay_closed ? libc_malloc(sizeof *file) : NULL;
     if (!file)
         return E_NOT_SUPPORTED;
     strcpy(file->path, s->path);

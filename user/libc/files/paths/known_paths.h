@@ -17,9 +17,9 @@ struct known_file {
 void known_paths_forked(void);
 
 /* All block. E_NOT_SUPPORTED: the server must be asked. */
-/* E_NO_ENTRY. It does not follow a final link. */
+/* Errors as for names.attributes. It does not follow a final link. */
 err_t libc_known_attributes(const struct start *s, struct file_attributes *attributes_out);
-/* E_NO_ENTRY. The result is for fd_open_known. */
+/* Likewise. The result is for fd_open_known. */
 err_t libc_known_open(const struct start *s, struct known_file **file_out);
 err_t known_file_attributes(const struct known_file *file, struct file_attributes *attributes_out);
 err_t known_file_read(const struct known_file *file, uint64_t offset, char *to, size_t bytes, uint32_t *count_out);

@@ -128,29 +128,29 @@ static void describe(struct known_path *path, const struct entry *e)
     path->tail_at = e->data.tail_at;
 }
 
-bool known_takes(const struct request *r, const char *path, bool follow)
+err_t serve_look_up(struct request *r, const struct images_look_up_in *in, struct images_look_up_out *out)
 {
-    const struct layer *l = layer_of(r);
-    return l->known->is_used && uses_table(l) && path[0] == '/' && !follow && !vfs_ids_of(r) &&
-           strlen(path) <= KNOWN_PATH_BYTES;
-}
-
-err_t known_find(struct layer *l, const char *text, struct entry **entry_out)
-{
+    struct layer *l = layer_of(r);
     const struct vfs v = layer_vfs(l, NULL);
-    struct known_path path = {.key = shoal_known_key(text, strlen(text), l->user), .user = l->user};
+    struct known_path *path = (void *)worker_of(r)->scratch;
     struct vfs_place p;
-    l->known->walk = &path;
-    const err_t err = vfs_find(&v, &(struct vfs_path){.start = VFS_ROOT, .text = text}, &p);
+    if (in->path[0] != '/')
+        return E_INVALID;
+    *path = (struct known_path){.key = shoal_known_key(in->path, in->path_length, l->user), .user = l->user};
+    *out = (struct images_look_up_out){path, sizeof *path};
+    l->known->walk = path;
+    const err_t err = vfs_find(&v, &(struct vfs_path){.start = VFS_ROOT, .text = in->path}, &p);
     l->known->walk = NULL;
     if (err && err != E_NO_ENTRY)
         return err;
-    *entry_out = err ? NULL : entry_of(&p.node);
     if (!err)
-        describe(&path, *entry_out);
-    if (known_path_applies(&path, &l->known->changes))
-        content_add_known(l->content, &path);
-    return err;
+        describe(path, entry_of(&p.node));
+    if (uses_table(l) && known_path_applies(path, &l->known->changes)) {
+        content_add_known(l->content, path);
+        return err;
+    }
+    path->mark_count = 0;
+    return err ? err : entry_attributes(l, entry_of(&p.node), &path->attributes);
 }
 
 /* ---- opening ---- */
