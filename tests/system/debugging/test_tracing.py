@@ -11,7 +11,7 @@ from clusters import booted
 from limits import HANG_S
 from sdk_build import image_with
 
-ROUTES = ["readv", "writev", "mem", "auxv", "attach", "poke", "detach", "seize"]
+ROUTES = ["readv", "writev", "mem", "auxv", "attach", "poke", "watch", "detach", "seize"]
 
 
 @pytest.fixture(scope="module")

@@ -4,6 +4,8 @@
 #include "tracing_checks.h"
 
 #include <stdarg.h>
+#include <stddef.h>
+#include <sys/user.h>
 
 #define HANG_S 120
 
@@ -92,6 +94,7 @@ static int try_routes(pid_t pid)
     report("attach", attached, EPERM);
     CHECK(attached || WIFSTOPPED(status_of(pid)));
     report("poke", ptrace(PTRACE_POKEDATA, pid, &held, held), ESRCH);
+    report("watch", ptrace(PTRACE_POKEUSER, pid, offsetof(struct user, u_debugreg), &held), ESRCH);
     report("detach", ptrace(PTRACE_DETACH, pid, 0, 0), ESRCH);
     report("seize", ptrace(PTRACE_SEIZE, pid, 0, 0), EPERM);
     return 0;
