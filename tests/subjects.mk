@@ -143,6 +143,7 @@ TESTS_BY_PATH += \
   tests/system/mpi/mpi_world.c=mpi,mpi-debian-13,debugging,parallel-io \
   tests/system/support/mpi_images.py=mpi,mpi-debian-13,debugging,parallel-io,parallel-io-2 \
   tests/system/support/io_%,tests/system/support/sleep_when_idle.c,tests/system/support/swmr.sh=parallel-io,parallel-io-2 \
+  tests/system/support/science_%=science,science-2 \
   tests/system/support/apt_mirror.py=image-build,site \
   tests/system/support/rack.py=host,pxe,site \
   $(foreach subject,$(SYSTEM_SUBJECTS),tests/system/$(subject)/%=$(subject)) \

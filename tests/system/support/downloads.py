@@ -19,6 +19,16 @@ def cached(name, key, make):
     return path
 
 
+def fetch(*arguments):
+    subprocess.run(["tools/build/fetch.sh", *arguments], cwd=paths.TOP, check=True)
+
+
+def debian_source(package):
+    """The folder of an unpacked source package."""
+    fetch(package)
+    return pathlib.Path(paths.TOP, "build/third_party", package, "src")
+
+
 def versions(package):
     return subprocess.check_output(["apt-cache", "madison", package], text=True)
 

@@ -1,4 +1,4 @@
-"""Debian images for tests. Each is built once for a machine, without running the packages' scripts, and cached."""
+"""Debian images for tests. Each is built once for a machine, and cached."""
 import hashlib
 import inspect
 import os
@@ -40,32 +40,35 @@ def finish_root(root):
     subprocess.run(["/sbin/ldconfig", "-r", root], check=False)
 
 
-def extract(packages, archive, release):
+def bootstrap(packages, archive, release, variant):
     own, *mirrors = sources.debian_mirrors()
-    if release == own:
-        sources.bootstrap_debian(list(packages), archive, variant="extract")
+    if release == own and variant == "extract":
+        sources.bootstrap_debian(list(packages), archive, variant)
         return
-    subprocess.run(["mmdebstrap", "--variant=extract", "--architectures=amd64", f"--include={','.join(packages)}", release,
+    subprocess.run(["mmdebstrap", f"--variant={variant}", "--architectures=amd64", f"--include={','.join(packages)}", release,
                     archive, *(mirror.replace(f" {own}", f" {release}") for mirror in mirrors)], check=True)
 
 
-def debian_image(packages=PYTHON, extend=None, inputs=(), release=None):
+def debian_image(packages=PYTHON, extend=None, inputs=(), release=None, is_installed=False):
     """The file of an image with these packages and what they depend on.
 
     `extend` may add files to its root folder, and return its Config. `inputs` are the files of the tree that it reads.
-    `release` is a code name of Debian, by default the host's.
+    `release` is a code name of Debian, by default the host's. The packages are only unpacked, unless `is_installed` is set.
+    Then their scripts run, and the image has Debian's essential packages and all documentation, which holds many examples.
     """
     release = release or sources.debian_mirrors()[0]
     key = hashlib.sha256(repr((RECIPE, imagefile.VERSION, release, sorted(packages))).encode())
     key.update(inspect.getsource(extend).encode() if extend else b"")
+    key.update(b"installed" if is_installed else b"")
     for path in inputs:
         key.update(path.read_bytes())
 
     def build(image):
         with cli.work_folder() as work:
-            extract(packages, Path(work, "root.tar"), release)
+            bootstrap(packages, Path(work, "root.tar"), release, "essential" if is_installed else "extract")
             root, config = sources.unpack(f"{work}/root.tar", Path(work), insecure=False)
-            finish_root(root)
+            if not is_installed:
+                finish_root(root)
             if extend:
                 config = extend(root) or config
             imagefile.write(root, config, image, keep_owners=False)

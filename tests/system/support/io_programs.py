@@ -11,11 +11,10 @@ import downloads
 from shoalcluster.paths import TOP
 
 RECIPE = 2  # raise it when a change here makes cached programs wrong
-THIRD_PARTY = Path(TOP, "build/third_party")
 # They are unpacked and not installed, so that only these subjects pay for them.
 PACKAGES = ("libhdf5-mpich-dev", "libhdf5-mpich-103-1", "libsz2", "libaec0", "libaec-dev", "libpnetcdf-dev", "libpnetcdf0d",
             "libopenmpi-dev")
-UNPACKED = THIRD_PARTY / "parallel-io/root"
+UNPACKED = Path(TOP, "build/third_party/parallel-io/root")
 LIBRARIES = UNPACKED / "usr/lib/x86_64-linux-gnu"
 MPICH = ["-I/usr/include/x86_64-linux-gnu/mpich", "-lmpich"]
 OPEN_MPI = [f"-I{LIBRARIES}/openmpi/include", "-l:libmpi.so.40"]
@@ -73,15 +72,10 @@ def pnetcdf(name: str, source: Path, work: Path) -> Arguments:
 ARGUMENTS: dict[str, Callable[[str, Path, Path], Arguments]] = {"mpich": romio, "hdf5": hdf5, "pnetcdf": pnetcdf}
 
 
-def fetch(*arguments: str) -> None:
-    subprocess.run(["tools/build/fetch.sh", *arguments], cwd=TOP, check=True)
-
-
 def compiled(subject: str, package: str, programs: Iterable[str]) -> Path:
     """A folder with these programs of a source package, and SLEEP_LIBRARY."""
-    fetch(package)
-    fetch("parallel-io", "bookworm", *PACKAGES)
-    names, source = sorted(set(programs)), THIRD_PARTY / package / "src"
+    downloads.fetch("parallel-io", "bookworm", *PACKAGES)
+    names, source = sorted(set(programs)), downloads.debian_source(package)
 
     def build(folder: Path) -> None:
         folder.mkdir()
