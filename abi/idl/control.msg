@@ -91,3 +91,21 @@ op root 40 "STARTUP_ROOT of the process, or else of its oldest descendant that h
 
 op memory_kills 50 "How many of its descendants were killed for lack of memory, not counting those with a limit of their own"
   out u32 count
+
+op start_with 60 "`give` for two slots, and `start`"
+  in  u32 first_slot
+  in  u32 second_slot
+  in  handle first
+  in  handle second
+  fail E_RANGE, E_NO_ENTRY, E_BAD_IMAGE, E_NO_MEMORY, E_BUSY
+
+op conclusion 61 "`outcome`, with `memory_kills` and a task's share (abi/share.h). `is_final`: no descendant is left, so `memory_kills` cannot rise"
+  out u32 cause
+  out u32 code
+  out u64 detail
+  out u64 peak_bytes
+  out u64 cpu_ns
+  out u64 share
+  out u32 memory_kills
+  out bool is_final
+  fail E_BUSY

@@ -59,3 +59,20 @@ op refused 20 "For the job server: why a write of this share (REPLY_SHARE) last 
 op soften 21 "Turns the limit of a directory's area into a minimum: the area may have that much, or as much as one without a limit"
   in  string path[2039]
   fail E_NO_ENTRY, E_NOT_DIRECTORY, E_INVALID
+
+op begin 30 "For the job server: makes a task's directory, and `area` on it. With `has_view` it also gives it to `owner`, and answers as names.view. After an error, the directory may exist"
+  in  u64 limit_bytes
+  in  u64 reserved_bytes
+  in  u64 job
+  in  u32 owner
+  in  bool has_view
+  in  bool movable
+  in  string path[63]
+  out string directory[63]
+  fail E_NO_ENTRY, E_NOT_DIRECTORY, E_EXISTS, E_FULL, E_INVALID
+
+op end 31 "For the job server: removes a task's view unless that is empty, then the files of its directory that `names` lists, each ended by 0, and then that directory"
+  in  string view[63]
+  in  string path[63]
+  in  bytes names[3800]
+  fail E_NO_ENTRY, E_NOT_EMPTY, E_INVALID

@@ -23,6 +23,7 @@
 #include <shoal/fd.h>
 #include <shoal/net_mounts.h>
 #include <signal.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #define WORDS_MAX 8u
@@ -231,10 +232,14 @@ err_t control_usage(handle_t service, uint64_t deadline, uint64_t *memory_bytes_
     return E_OK;
 }
 
-err_t control_outcome(handle_t service, uint64_t deadline, uint32_t *cause_out, uint32_t *code_out,
-                      uint64_t *detail_out, uint64_t *peak_bytes_out, uint64_t *cpu_ns_out)
+err_t control_conclusion(handle_t service, uint64_t deadline, uint32_t *cause_out, uint32_t *code_out,
+                         uint64_t *detail_out, uint64_t *peak_bytes_out, uint64_t *cpu_ns_out, uint64_t *share_out,
+                         uint32_t *memory_kills_out, bool *is_final_out)
 {
     const err_t err = control_wait(service, deadline, cause_out, code_out, detail_out);
+    *share_out = 0;
+    *memory_kills_out = processes.memory_kills;
+    *is_final_out = true;
     return err ? err : control_usage(service, deadline, peak_bytes_out, peak_bytes_out, cpu_ns_out);
 }
 
@@ -296,13 +301,33 @@ err_t __wrap_file_read(handle_t service, uint64_t deadline, uint64_t offset, uin
     return E_OK;
 }
 
+err_t scratch_begin(handle_t service, uint64_t deadline, uint64_t limit_bytes, uint64_t reserved_bytes, uint64_t job,
+                    uint32_t owner, bool has_view, bool movable, const char *path, char *directory_out)
+{
+    if (mkdir(path, 0750) != 0)
+        return errno == ENOENT ? E_NO_ENTRY : E_IO;
+    strcpy(directory_out, has_view ? path : "");
+    return E_OK;
+}
+
+err_t scratch_end(handle_t service, uint64_t deadline, const char *view, const char *path, const void *names,
+                  uint32_t names_length)
+{
+    char file[STORE_PATH_MAX];
+    for (const char *name = names; name < (const char *)names + names_length; name += strlen(name) + 1) {
+        snprintf(file, sizeof file, "%s/%s", path, name);
+        (void)unlink(file);
+    }
+    return rmdir(path) ? E_NOT_EMPTY : E_OK;
+}
+
 // clang-format off
 #define CALL handle_t service, uint64_t deadline
 err_t control_kill(CALL, uint32_t code) { return send_signal(handle_data(service), SIGKILL); }
 err_t control_start(CALL) { return control_freeze(service, deadline, false); }
+err_t control_start_with(CALL, uint32_t first_slot, uint32_t second_slot, handle_t first, handle_t second) { return control_start(service, deadline); }
 err_t fs_fence(CALL, handle_t authority) { processes.fences++; return E_OK; }
 err_t names_clone(CALL, const char *from, const char *to) { return link(from, to) ? E_IO : E_OK; }
-err_t names_view(CALL, uint64_t job, bool movable, const char *path, char *out) { return strcpy(out, path), E_OK; }
 err_t names_leave(CALL, uint64_t job, const char *path, bool *appended_out) { return *appended_out = false, E_OK; }
 err_t names_origin(CALL, const char *path, bool *only_opened_out, bool *left_out) { return E_NO_ENTRY; }
 err_t directory_rename_at(CALL, uint32_t flags, const char *from, const char *to, handle_t a, handle_t b) { return names_rename(service, deadline, from, to); }
@@ -320,11 +345,9 @@ err_t scratch_capacity(handle_t service, uint64_t deadline, uint64_t *bytes_out,
 }
 
 err_t scratch_soften(CALL, const char *path) { return E_OK; }
-err_t scratch_area(CALL, uint64_t limit_bytes, uint64_t reserved_bytes, bool is_layer, const char *path) { return E_OK; }
 err_t names_sponsor(CALL, uint64_t share, const char *path) { return E_OK; }
 err_t names_usage(CALL, const char *path, uint64_t *bytes_out) { *bytes_out = 0; return E_OK; }
 err_t process_reserve(CALL, uint64_t id, uint64_t bytes, uint32_t millis, uint64_t *share_out) { return E_OK; }
-err_t process_names(CALL, handle_t *names_out) { return *names_out = handle_new(OBJECT_ENDPOINT, NULL, NULL), E_OK; }
 err_t __wrap_file_memory(CALL, uint32_t flags, uint64_t first, uint64_t length, handle_t *memory_out,
                          uint64_t *offset_out, uint64_t *bytes_out) { return E_NOT_SUPPORTED; }
 err_t os_account_name(handle_t service, uint32_t user, char name_out[ACCOUNT_NAME_MAX + 1]) { return E_NOT_FOUND; }
@@ -334,8 +357,8 @@ handle_t shoal_cluster(void) { return HANDLE_NONE; }
 bool os_account_is_removed(handle_t cluster, uint32_t user) { return false; }
 bool os_group_has_member(handle_t cluster, uint32_t group, uint32_t user) { return false; }
 uint32_t os_account(void) { return 0; }
-err_t os_spawn_role(struct spawn *s, bool user) { return E_OK; }
-err_t os_spawn_service(uint64_t deadline, handle_t *service_out) { return E_OK; }
+err_t os_spawn_role(struct spawn *s, bool user) { return s->handles[STARTUP_NAMES] = handle_new(OBJECT_ENDPOINT, NULL, NULL), os_spawn_service(0, &s->service); }
+err_t os_spawn_service(uint64_t deadline, handle_t *service_out) { return *service_out = handle_new(OBJECT_ENDPOINT, NULL, NULL), E_OK; }
 void os_spawn_fd(struct spawn *s, uint32_t fd, handle_t file) { s->handles[STARTUP_STDIN + fd] = file; }
 err_t shoal_data_service(handle_t *service_out) { return os_create(HANDLE_NONE, OBJECT_ENDPOINT, 0, 0, 0, service_out); }
 handle_t shoal_fd_handle(int fd) { return HANDLE_NONE; }

@@ -95,14 +95,23 @@ static err_t handle_start(struct request *r, const struct control_start_in *in, 
     return REPLY_LATER;
 }
 
-static err_t await_end(struct request *r, bool with_usage, struct control_outcome_out *out)
+static err_t handle_start_with(struct request *r, const struct control_start_with_in *in,
+                               struct control_start_with_out *out)
+{
+    err_t err = handle_give(r, &(struct control_give_in){.slot = in->first_slot, .object = in->first}, NULL);
+    if (!err)
+        err = handle_give(r, &(struct control_give_in){.slot = in->second_slot, .object = in->second}, NULL);
+    return err ? err : handle_start(r, NULL, NULL);
+}
+
+static err_t await_end(struct request *r, enum end_question question, struct control_conclusion_out *out)
 {
     struct child *c = child_of(r);
     if (!c || c->state == CHILD_PREPARING)
         return c ? E_BUSY : E_GONE;
     if (c->state != CHILD_ENDED)
-        return waiter_add(c, r, with_usage);
-    *out = (struct control_outcome_out){c->cause, c->code, c->detail, c->peak_bytes, c->cpu_ns};
+        return waiter_add(c, r, question);
+    *out = child_conclusion(c);
     c->keep = false;
     child_forget_if_unwanted(c);
     return E_OK;
@@ -110,15 +119,24 @@ static err_t await_end(struct request *r, bool with_usage, struct control_outcom
 
 static err_t handle_wait(struct request *r, const struct control_wait_in *in, struct control_wait_out *out)
 {
-    struct control_outcome_out end = {0};
-    err_t err = await_end(r, false, &end);
+    struct control_conclusion_out end = {0};
+    err_t err = await_end(r, ASKS_END, &end);
     *out = (struct control_wait_out){end.cause, end.code, end.detail};
     return err;
 }
 
 static err_t handle_outcome(struct request *r, const struct control_outcome_in *in, struct control_outcome_out *out)
 {
-    return await_end(r, true, out);
+    struct control_conclusion_out end = {0};
+    err_t err = await_end(r, ASKS_OUTCOME, &end);
+    *out = (struct control_outcome_out){end.cause, end.code, end.detail, end.peak_bytes, end.cpu_ns};
+    return err;
+}
+
+static err_t handle_conclusion(struct request *r, const struct control_conclusion_in *in,
+                               struct control_conclusion_out *out)
+{
+    return r->badge & BADGE_FOUND ? E_ACCESS : await_end(r, ASKS_CONCLUSION, out);
 }
 
 static err_t handle_kill(struct request *r, const struct control_kill_in *in, struct control_kill_out *out)
@@ -372,6 +390,8 @@ const struct control_server control_handlers = {.arguments = handle_arguments,
                                                 .give = handle_give,
                                                 .limits = handle_limits,
                                                 .start = handle_start,
+                                                .start_with = handle_start_with,
+                                                .conclusion = handle_conclusion,
                                                 .wait = handle_wait,
                                                 .kill = handle_kill,
                                                 .watch = handle_watch,

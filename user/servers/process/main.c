@@ -47,6 +47,9 @@ static void make_bundle(void)
     if (os_memory_attach(server_state.bundle_memory, VM_READ, &memory) ||
         bundle_tree_init(&server_state.bundle, memory.at, memory.bytes))
         os_panic("process: the boot bundle cannot be read");
+    uint32_t *slots;
+    if (!os_pages(bundle_tree_index_bytes(&server_state.bundle), (void **)&slots)) /* or each search is linear */
+        bundle_tree_index(&server_state.bundle, slots);
 }
 
 static uint32_t count_restarts(const struct startup *startup)

@@ -192,6 +192,9 @@ uint64_t child_label(const struct child *c);
 /* The child of a placement, by its fence. */
 struct child *child_by_fence(uint64_t fence);
 
+/* saved.c. Of a task's first process, also after its end; else 0. */
+uint64_t child_share(const struct child *first);
+
 /* serials.c */
 void serials_start(uint32_t restarts); /* of this server since the boot */
 uint32_t serial_take(void);
@@ -332,7 +335,9 @@ uint32_t services_serials(uint32_t *serials, uint32_t most);
 const struct service_row *services_find(uint32_t serial); /* valid until the next of these calls */
 
 /* waiters.c */
-err_t waiter_add(struct child *c, struct request *r, bool with_usage);
+enum end_question { ASKS_END, ASKS_OUTCOME, ASKS_CONCLUSION }; /* the three messages of control that wait */
+struct control_conclusion_out child_conclusion(const struct child *c);
+err_t waiter_add(struct child *c, struct request *r, enum end_question question);
 err_t watch_add(struct child *c, handle_t notification, uint64_t bits);
 bool child_is_watched(const struct child *c);
 void waiters_tell(struct child *c);

@@ -129,7 +129,7 @@ static err_t save_handle(const struct child *first, uint64_t badge, struct captu
     return E_OK;
 }
 
-static uint64_t share_of(const struct child *first)
+uint64_t child_share(const struct child *first)
 {
     struct handle_info budget = {.serial = first->budget_serial};
     if (first->budget)
@@ -139,10 +139,10 @@ static uint64_t share_of(const struct child *first)
 
 static err_t save_share(const struct child *first, uint64_t wanted, struct capture_save_out *out)
 {
-    out->next = wanted ? 0 : share_of(first);
+    out->next = wanted ? 0 : child_share(first);
     for (const struct child *c = wanted ? child_from(server_state.children) : NULL; c && !out->next;
          c = child_from((struct child *)c + 1))
-        if (c->root && c->budget && share_of(c) == wanted)
+        if (c->root && c->budget && child_share(c) == wanted)
             out->next = wanted;
     return out->next ? E_OK : E_NOT_FOUND;
 }

@@ -5,7 +5,7 @@
 
 #define WAITERS_MAX 8192u
 
-enum waiter_kind { WAITS_FOR_END, WAITS_FOR_OUTCOME, WATCHES_END, WAITS_AS_PARENT };
+enum waiter_kind { WAITS_FOR_END, WATCHES_END, WAITS_AS_PARENT };
 
 struct waiter {
     handle_t handle; /* the Reply or Notification */
@@ -14,6 +14,7 @@ struct waiter {
     uint64_t bits;
     struct process_wait_in wanted;
     bool with_usage;
+    uint8_t question; /* WAITS_FOR_END: enum end_question */
 };
 
 static struct waiter waiters[WAITERS_MAX];
@@ -28,9 +29,9 @@ static err_t keep_reply(struct request *r, struct waiter waiter)
     return REPLY_LATER;
 }
 
-err_t waiter_add(struct child *c, struct request *r, bool with_usage)
+err_t waiter_add(struct child *c, struct request *r, enum end_question question)
 {
-    return keep_reply(r, (struct waiter){.kind = with_usage ? WAITS_FOR_OUTCOME : WAITS_FOR_END, .child = c});
+    return keep_reply(r, (struct waiter){.kind = WAITS_FOR_END, .child = c, .question = (uint8_t)question});
 }
 
 err_t parent_waiter_add(struct child *parent, struct request *r, const struct process_wait_in *in, bool with_usage)
@@ -55,9 +56,30 @@ bool child_is_watched(const struct child *c)
     return false;
 }
 
+struct control_conclusion_out child_conclusion(const struct child *c)
+{
+    return (struct control_conclusion_out){
+        c->cause,        c->code,
+        c->detail,       c->peak_bytes,
+        c->cpu_ns,       child_share(c),
+        c->memory_kills, .is_final = !c->budget}; /* the Budget stays until the last descendant has ended */
+}
+
+static void tell_end(const struct waiter *w)
+{
+    const struct control_conclusion_out end = child_conclusion(w->child);
+    if (w->question == ASKS_END)
+        control_wait_reply(w->handle, E_OK, &(struct control_wait_out){end.cause, end.code, end.detail});
+    else if (w->question == ASKS_OUTCOME)
+        control_outcome_reply(
+            w->handle, E_OK,
+            &(struct control_outcome_out){end.cause, end.code, end.detail, end.peak_bytes, end.cpu_ns});
+    else
+        control_conclusion_reply(w->handle, E_OK, &end);
+}
+
 void waiters_tell(struct child *c)
 {
-    struct control_wait_out out = {c->cause, c->code, c->detail};
     for (uint32_t i = count; i-- > 0;) {
         struct waiter *w = &waiters[i];
         if (w->child != c)
@@ -65,11 +87,7 @@ void waiters_tell(struct child *c)
         if (w->kind == WATCHES_END)
             os_signal(w->handle, w->bits);
         if (w->kind == WAITS_FOR_END) {
-            control_wait_reply(w->handle, E_OK, &out);
-            c->keep = false;
-        } else if (w->kind == WAITS_FOR_OUTCOME) {
-            control_outcome_reply(
-                w->handle, E_OK, &(struct control_outcome_out){c->cause, c->code, c->detail, c->peak_bytes, c->cpu_ns});
+            tell_end(w);
             c->keep = false;
         } else {
             os_handle_close(w->handle);

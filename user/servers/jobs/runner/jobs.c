@@ -107,6 +107,7 @@ uint64_t jobs_expire(void)
             continue;
         }
         os_handle_close(job->cluster);
+        role_close(&job->role);
         *link = job->next;
         job_free(job);
     }

@@ -306,7 +306,10 @@ static uint64_t review_tasks(uint64_t *report_at_out)
     os_mutex_lock(&runner.lock);
     uint64_t next = shutdown_review(now);
     for (struct task *task = runner.tasks; task; task = task->next) {
-        oldest = has_news(task) ? smaller(oldest, task->changed_at) : oldest;
+        if (task->phase == PHASE_RUNNING && now < task->start_news_at)
+            next = smaller(next, task->start_news_at);
+        else if (has_news(task))
+            oldest = smaller(oldest, task->changed_at);
         newest = task->changed_at > newest ? task->changed_at : newest;
         all_done &= task->phase == PHASE_DONE;
         starting |= task->phase <= PHASE_STARTING;

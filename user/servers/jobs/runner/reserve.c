@@ -5,6 +5,23 @@
 
 #include "runner.h"
 
+/* A copy of a handle that is looked up only once for each run of the process server. */
+static err_t process_service(handle_t *service_out)
+{
+    static struct os_mutex lock;
+    static handle_t known;
+    err_t err = E_OK;
+    os_mutex_lock(&lock);
+    if (!known || os_handle_dup(known, RIGHT_CALL, service_out)) {
+        os_handle_close(known);
+        known = HANDLE_NONE;
+        if (!(err = os_spawn_service(os_deadline_ms(CONNECT_MS), &known)))
+            err = os_handle_dup(known, RIGHT_CALL, service_out);
+    }
+    os_mutex_unlock(&lock);
+    return err;
+}
+
 void task_reserve(const struct task *task)
 {
     const struct sched_spec *spec = &task->job->spec;
@@ -12,7 +29,7 @@ void task_reserve(const struct task *task)
     uint64_t share = 0;
     if (!spec->memory_bytes && !spec->millicores && !spec->scratch_mib)
         return;
-    err_t err = os_spawn_service(os_deadline_ms(CONNECT_MS), &service);
+    err_t err = process_service(&service);
     if (!err)
         err = process_reserve(service, DEADLINE_NEVER, task->process.process_id, spec->memory_bytes, spec->millicores,
                               &share);

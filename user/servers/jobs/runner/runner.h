@@ -37,6 +37,11 @@ static inline handle_t node_names(void)
 #define BADGE_STEP     2u
 #define BADGE_DISCARDS 1u /* of a stream that belongs to no task */
 
+/* The process server, the name space and /dev/null, with the rights of a job. */
+struct role {
+    handle_t service, names, null;
+};
+
 /* What the tasks of one version of a job on this node share. */
 struct local_job {
     struct local_job *next;
@@ -50,6 +55,8 @@ struct local_job {
     char directory[64];     /* of the inputs that its tasks get copies of; empty if it has none */
     FILE *list;             /* of --each; `staging` guards it */
     uint32_t *list_offsets; /* of its every LIST_STEP-th line */
+    struct role role;       /* of its tasks; `staging` guards it */
+    uint64_t last_run_ms;   /* of the task that has ended last, plus 1; 0: none has. runner.lock guards it */
     struct sched_spec spec;
     uint8_t *large;                 /* not NULL: in place of `encoded` */
     struct sched_item_index *index; /* with `large` */
@@ -108,6 +115,7 @@ struct task {
     enum phase phase, sent, acknowledged;
     struct spawned process;
     uint64_t changed_at;
+    uint64_t start_news_at;             /* until then, its start alone causes no exchange with the scheduler */
     uint64_t running_at, ran_before_ms; /* when PHASE_RUNNING began, and how long it had run elsewhere */
     uint64_t limit_ms, warned_limit_ms; /* its time limit, and the one that --warn has announced */
     uint32_t cutoff_s;                  /* see sched_cutoff_s() */
@@ -138,6 +146,11 @@ struct task {
     struct running_exec *execs; /* see exec.c */
     struct os_mutex checking;   /* held by a health check, which shares its layer, and while it is saved */
     struct spawn_end end;
+    struct {
+        bool is_known; /* the process server has told these with the end */
+        uint32_t memory_kills;
+        uint64_t share;
+    } conclusion; /* runner.lock guards it against other threads than the worker */
     struct output output;
     struct keeping keeping;
     struct arrival *arrival; /* NULL: it does not come straight from another node */
@@ -165,6 +178,11 @@ void job_release(struct local_job *job);
 uint64_t jobs_expire(void); /* returns when to call it again */
 int job_stage(struct local_job *job);
 
+/* role.c: the first two block. The caller closes their result. */
+err_t role_open(const struct local_job *job, uint64_t deadline, bool with_null, struct role *role_out);
+err_t role_share(struct local_job *job, uint64_t deadline, struct role *role_out);
+void role_close(struct role *role);
+
 /* files.c: these block, and return errno values. */
 #define LIST_STEP 256u
 int list_index(struct local_job *job);
@@ -174,12 +192,11 @@ int scratch_make(struct task *task);
 uint64_t scratch_bytes(const struct task *task);
 void scratch_remove(struct task *task); /* with directory_keep_files() */
 
-/* directory.c: these block. */
-err_t directory_make(struct task *task);             /* after its scratch directory */
+/* directory.c: the last two block. */
+bool task_needs_view(const struct task *task);
 const char *task_directory(const struct task *task); /* where it starts */
 err_t directory_check(struct task *task);            /* a failure is noted in its log */
-void directory_close(struct task *task);
-void directory_keep_files(struct task *task); /* fails the task if a file that it leaves cannot be kept */
+void directory_keep_files(struct task *task);        /* fails the task if a file that it leaves cannot be kept */
 
 /* worker.c: finds a thread for a queued task. The caller holds the lock. */
 void worker_assign(struct task *task);

@@ -15,6 +15,7 @@
 #define IDLE_MS        10000u
 #define FENCE_MS       10000u
 #define DESCENDANTS_MS 20u
+#define SHORT_TASK_MS  500u
 
 static struct os_cond queued;
 static uint32_t available; /* idle workers, less the queued tasks */
@@ -24,6 +25,14 @@ static uint64_t unix_ms(void)
     return os_clock(CLOCK_ID_REALTIME_NS) / 1000000;
 }
 
+/* An element of an array whose tasks are short is likely to end soon, and then one report serves for both. */
+static uint64_t start_news_delay_ms(const struct task *task)
+{
+    const struct sched_spec *spec = &task->job->spec;
+    const bool is_awaited = spec->restart == JOB_RESTART_ALWAYS || spec->allocation || spec->movable || spec->mpi;
+    return is_awaited || task->job->last_run_ms > SHORT_TASK_MS ? 0 : 2 * task->job->last_run_ms;
+}
+
 /* After PHASE_DONE, the runner's thread may free the task. */
 static void enter_phase(struct task *task, enum phase phase)
 {
@@ -31,8 +40,12 @@ static void enter_phase(struct task *task, enum phase phase)
     ASSERT(task->phase >= PHASE_STARTING && task->phase < phase);
     task->phase = phase;
     task->changed_at = now_ns();
-    if (phase == PHASE_RUNNING)
+    if (phase == PHASE_RUNNING) {
         obstacle_note_start();
+        task->start_news_at = task->changed_at + start_news_delay_ms(task) * 1000000;
+    } else if (phase == PHASE_DONE && task->running_at) {
+        task->job->last_run_ms = (task->changed_at - task->running_at) / 1000000 + 1;
+    }
     os_mutex_unlock(&runner.lock);
     if (phase != PHASE_STORING)
         os_signal(job_server.runner_events, RUNNER_TASKS);

@@ -66,6 +66,7 @@ uint64_t devices_inode(const struct memfs_node *node);
 
 /* ---- views and proxies ---- */
 
+err_t views_make(struct request *r, const struct names_view_in *in, struct names_view_out *out);
 uint32_t views_scratch(uint32_t dir);                    /* `dir` itself, unless it is a view beside one */
 void views_note_truncate(uint32_t node, uint64_t bytes); /* before it happens */
 /* SAVED_PROXY, of the open file or else of the socket. */

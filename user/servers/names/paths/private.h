@@ -27,7 +27,6 @@ err_t devices_open(const struct memfs_node *node, uint32_t flags, struct directo
 err_t devices_bind(struct request *r, const struct names_bind_in *in, struct names_bind_out *out);
 
 /* views.c */
-err_t views_make(struct request *r, const struct names_view_in *in, struct names_view_out *out);
 err_t views_leave(struct request *r, const struct names_leave_in *in, struct names_leave_out *out);
 err_t views_origin(struct request *r, const struct names_origin_in *in, struct names_origin_out *out);
 /* What a request does with a path. */

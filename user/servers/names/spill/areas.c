@@ -31,7 +31,7 @@ void spill_alarm(void)
     mapped_review();
 }
 
-static err_t serve_area(struct request *r, const struct scratch_area_in *in, struct scratch_area_out *out)
+err_t spill_make_area(struct request *r, const struct scratch_area_in *in, struct scratch_area_out *out)
 {
     uint32_t dir, free = 0;
     const err_t err = tasks_find_directory(in->path, &dir);
@@ -190,7 +190,9 @@ static err_t serve_refused(struct request *r, const struct scratch_refused_in *i
     return E_OK;
 }
 
-static const struct scratch_server scratch_handlers = {.area = serve_area,
+static const struct scratch_server scratch_handlers = {.area = spill_make_area,
+                                                       .begin = tasks_begin,
+                                                       .end = tasks_end,
                                                        .nominal = serve_nominal,
                                                        .soften = serve_soften,
                                                        .lasting = serve_lasting,

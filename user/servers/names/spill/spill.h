@@ -19,6 +19,7 @@
 
 void spill_init(void);
 err_t spill_dispatch(const void *handlers, struct request *r);
+err_t spill_make_area(struct request *r, const struct scratch_area_in *in, struct scratch_area_out *out);
 void spill_alarm(void);
 
 static inline bool is_spilled(const struct memfs_node *node)

@@ -16,6 +16,7 @@
 #include "names.h"
 
 #include <idl/capture.h>
+#include <idl/scratch.h>
 
 extern const struct capture_server capture_handlers;
 
@@ -23,6 +24,8 @@ void tasks_init(void);
 
 /* ---- reservations and inputs ---- */
 
+err_t tasks_begin(struct request *r, const struct scratch_begin_in *in, struct scratch_begin_out *out);
+err_t tasks_end(struct request *r, const struct scratch_end_in *in, struct scratch_end_out *out);
 err_t tasks_reserve(struct request *r, const struct names_reserve_in *in, struct names_reserve_out *out);
 err_t tasks_sponsor(struct request *r, const struct names_sponsor_in *in, struct names_sponsor_out *out);
 err_t tasks_usage(struct request *r, const struct names_usage_in *in, struct names_usage_out *out);

@@ -9,10 +9,10 @@
  * links. */
 #include <abi/directory.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <idl/directory.h>
 #include <idl/names.h>
 #include <shoal/fd.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include "runner/runner.h"
@@ -27,14 +27,11 @@ static bool works_in_tmp(const struct local_job *job)
            !sched_item_next(&job->spec, SCHED_IMAGE, NULL) && !job->spec.mpi;
 }
 
-err_t directory_make(struct task *task)
+bool task_needs_view(const struct task *task)
 {
     const struct sched_spec *spec = &task->job->spec;
     const bool is_alone = (task->row.count == 1 || spec->per_node == 1) && !spec->movable;
-    _Static_assert(sizeof task->view > NAMES_VIEW_DIRECTORY_MAX, "a view's path");
-    if (is_alone || !works_in_tmp(task->job))
-        return E_OK;
-    return names_view(node_names(), DEADLINE_NEVER, task->row.job, spec->movable, task->scratch, task->view);
+    return !is_alone && works_in_tmp(task->job);
 }
 
 const char *task_directory(const struct task *task)
@@ -50,15 +47,17 @@ const char *task_directory(const struct task *task)
 err_t directory_check(struct task *task)
 {
     const struct sched_spec *spec = &task->job->spec;
-    struct stat status;
     if (!sched_item_next(spec, SCHED_GIVEN_DIRECTORY, NULL) || sched_item_next(spec, SCHED_IMAGE, NULL))
         return E_OK;
-    const bool exists = stat(task_directory(task), &status) == 0;
-    task->works_on_nfs = !exists && errno == EHOSTUNREACH; /* see shoal_net_refuse */
-    if (task->works_on_nfs || (exists && S_ISDIR(status.st_mode)))
+    /* In /data, stat would read all shards of the directory to count its links. */
+    const int fd = open(task_directory(task), O_RDONLY | O_DIRECTORY), error = fd < 0 ? errno : 0;
+    if (fd >= 0)
+        close(fd);
+    task->works_on_nfs = error == EHOSTUNREACH; /* see shoal_net_refuse */
+    if (!error || task->works_on_nfs)
         return E_OK;
-    output_note(task, "cannot start in %s: %s", task_directory(task), strerror(exists ? ENOTDIR : errno));
-    return exists ? E_NOT_DIRECTORY : E_NO_ENTRY;
+    output_note(task, "cannot start in %s: %s", task_directory(task), strerror(error));
+    return error == ENOTDIR ? E_NOT_DIRECTORY : E_NO_ENTRY;
 }
 
 /* ---- keeping its files ---- */
@@ -233,12 +232,6 @@ static void move_to_tmp(struct task *task)
         note_replaced(&l);
     os_handle_close(role.handles[STARTUP_NAMES]);
     os_handle_close(role.service);
-}
-
-void directory_close(struct task *task)
-{
-    if (task->view[0] && strcmp(task->view, task->scratch) != 0)
-        (void)rmdir(task->view);
 }
 
 void directory_keep_files(struct task *task)

@@ -86,6 +86,16 @@ uint64_t scratch_bytes(const struct task *task)
     return names_usage(node_names(), DEADLINE_NEVER, task->scratch, &bytes) ? 0 : bytes;
 }
 
+/* A directory with a view gets no inputs, so it can be its owner's from the start. */
+static err_t begin_scratch(struct task *task)
+{
+    const struct sched_spec *spec = &task->job->spec;
+    _Static_assert(sizeof task->view > SCRATCH_BEGIN_DIRECTORY_MAX, "a view's path");
+    return scratch_begin(node_names(), DEADLINE_NEVER, (uint64_t)spec->scratch_mib << 20, spec->memory_bytes,
+                         task->row.job, cluster_user(spec->classes), task_needs_view(task), spec->movable,
+                         task->scratch, task->view);
+}
+
 /* A movable task has the same one on every node. */
 static int make_scratch(struct task *task)
 {
@@ -93,19 +103,20 @@ static int make_scratch(struct task *task)
     snprintf(task->scratch, sizeof task->scratch,
              task->job->spec.movable ? STAGING_ROOT "/%llu.rank%u" : STAGING_ROOT "/%llu.%u",
              (unsigned long long)task->row.job, task->job->spec.movable ? task->row.rank : task->row.allocation);
-    if (mkdir(task->scratch, 0750) != 0 &&
-        (errno != ENOENT || (mkdir(STAGING_ROOT, 0755) != 0 && errno != EEXIST) || mkdir(task->scratch, 0750) != 0))
+    err_t err = begin_scratch(task);
+    if (err == E_NO_ENTRY && (mkdir(STAGING_ROOT, 0755) == 0 || errno == EEXIST))
+        err = begin_scratch(task);
+    else if (err == E_NO_ENTRY)
         return errno;
-    if (scratch_area(node_names(), DEADLINE_NEVER, (uint64_t)task->job->spec.scratch_mib << 20,
-                     task->job->spec.memory_bytes, false, task->scratch))
-        return EIO;
+    if (err)
+        return err == E_FULL ? ENOSPC : EIO;
     if (task->job->spec.scratch_mib && sched_spec_note(&task->job->spec, SCHED_NOTE_TMP) &&
         scratch_soften(node_names(), DEADLINE_NEVER, task->scratch))
         return EIO;
     int error = reserve_files(task, task->job->spec.memory_bytes) ? EIO : copy_inputs(task);
-    if (!error && owner != OWNER_ADMIN && chown(task->scratch, owner, owner) != 0)
+    if (!error && owner != OWNER_ADMIN && !task->view[0] && chown(task->scratch, owner, owner) != 0)
         error = errno;
-    return !error && directory_make(task) ? ENOSPC : error;
+    return error;
 }
 
 int scratch_make(struct task *task)
@@ -115,22 +126,24 @@ int scratch_make(struct task *task)
     return error;
 }
 
-/* Most tasks leave only their inputs, and a walk of the tree costs a dozen calls more. An input's name has no slash, so
- * the task cannot lead this out of its directory. */
+/* Most tasks leave only their inputs, and a walk of the tree costs a dozen calls more. It also ends the task's view. */
 static bool remove_without_walk(const struct task *task)
 {
-    char own[STORE_PATH_MAX];
+    char names[SCRATCH_END_NAMES_MAX];
+    size_t used = 0;
     SCHED_EACH_ITEM(input, &task->job->spec, SCHED_FILE)
     {
-        snprintf(own, sizeof own, "%s/%s", task->scratch, input + SCHED_HASH_CHARS);
-        (void)unlink(own);
+        const char *name = input + SCHED_HASH_CHARS;
+        if (strlen(name) >= sizeof names - used)
+            break;
+        used = (size_t)(stpcpy(names + used, name) + 1 - names);
     }
-    return rmdir(task->scratch) == 0;
+    const char *view = strcmp(task->view, task->scratch) != 0 ? task->view : "";
+    return scratch_end(node_names(), DEADLINE_NEVER, view, task->scratch, names, (uint32_t)used) == E_OK;
 }
 
 void scratch_remove(struct task *task)
 {
-    directory_close(task);
     if (!task->scratch[0] || remove_without_walk(task))
         return;
     (void)reserve_files(task, 0);

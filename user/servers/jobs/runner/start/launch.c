@@ -1,13 +1,10 @@
 /* Starts a task's process: its arguments, environment, limits and handles. */
-#include <abi/file.h>
 #include <abi/launch.h>
 #include <abi/mounts.h>
 #include <abi/posix.h>
 #include <base/assert.h>
 #include <base/format.h>
 #include <idl/control.h>
-#include <idl/names.h>
-#include <idl/process.h>
 #include <images/start.h>
 #include <jobs/ending.h>
 #include <jobs/sink.h>
@@ -108,7 +105,7 @@ static bool sets_variable(const struct sched_spec *spec, const char *name_and_eq
 static void add_account(struct words *w, const struct sched_spec *spec)
 {
     char name[ACCOUNT_NAME_MAX + 1], home[ACCOUNT_HOME_BYTES];
-    if (os_account_name(job_server.cluster, cluster_account(spec->classes), name))
+    if (!cluster_account(spec->classes) || os_account_name(job_server.cluster, cluster_account(spec->classes), name))
         return;
     os_account_home(job_server.cluster, cluster_account(spec->classes), name, home);
     if (!sets_variable(spec, "HOME="))
@@ -169,34 +166,50 @@ static char **make_environment(struct words *w, const struct task *task, const c
     return vector;
 }
 
-/* It is opened in the role that `s` has, because an open file carries the rights of its opener. */
-static err_t open_null(const struct spawn *s, handle_t *file_out)
+/* Standard input is /dev/null unless `s` has one. A movable task cannot be saved with a file that others have open. */
+static err_t spawn_alone(struct spawn *s, const struct task *task, struct spawned *process_out)
 {
-    handle_t names;
-    err_t err = process_names(s->service, s->deadline, &names);
+    struct role role;
+    err_t err = role_open(task->job, s->deadline, !s->handles[STARTUP_STDIN], &role);
     if (err)
         return err;
-    err = names_open(names, s->deadline, OPEN_READ, 0, "/dev/null", file_out, NULL, NULL);
-    os_handle_close(names);
+    s->service = role.service;
+    s->handles[STARTUP_NAMES] = role.names;
+    s->handles[STARTUP_EXTRA] = runner.registration;
+    if (!s->handles[STARTUP_STDIN])
+        os_spawn_fd(s, STDIN_FILENO, role.null);
+    err = os_spawn(s, process_out);
+    role_close(&role);
     return err;
 }
 
-/* Standard input is /dev/null unless `s` has one. */
+/* Takes two calls. A message holds four handles, so the second call brings the other two. */
+static err_t spawn_task(struct spawn s, const struct task *task, struct spawned *process_out)
+{
+    struct role role;
+    struct spawned process;
+    err_t err = role_share(task->job, s.deadline, &role);
+    if (err)
+        return err;
+    s.service = role.service;
+    s.handles[STARTUP_NAMES] = role.names;
+    s.held = true;
+    if (!(err = os_spawn(&s, &process))) {
+        err = control_start_with(process.control, s.deadline, STARTUP_STDIN, STARTUP_EXTRA, role.null,
+                                 runner.registration);
+        if (err)
+            os_handle_close(process.control);
+        else
+            *process_out = process;
+    }
+    role_close(&role);
+    return err;
+}
+
 static err_t spawn_in_role(struct spawn *s, const struct task *task, struct spawned *process_out)
 {
-    handle_t null = HANDLE_NONE;
     s->handles[STARTUP_CLUSTER] = task->job->cluster;
-    s->handles[STARTUP_EXTRA] = runner.registration;
-    err_t err = os_spawn_role(s, !(task->job->spec.classes & CLUSTER_MAY_ADMIN));
-    if (!err && !s->handles[STARTUP_STDIN] && !(err = open_null(s, &null)))
-        os_spawn_fd(s, STDIN_FILENO, null);
-    if (!err)
-        err = os_spawn(s, process_out);
-    if (null)
-        os_handle_close(null);
-    os_handle_close(s->handles[STARTUP_NAMES]);
-    os_handle_close(s->service);
-    return err;
+    return s->task && !s->held ? spawn_task(*s, task, process_out) : spawn_alone(s, task, process_out);
 }
 
 /* Returns a handle that the caller closes, or HANDLE_NONE if the task is in no image. */

@@ -32,6 +32,8 @@ struct finding {
 static bool had_memory_kill(const struct task *task)
 {
     uint32_t count;
+    if (task->conclusion.is_known)
+        return task->conclusion.memory_kills;
     return control_memory_kills(task->process.control, DEADLINE_NEVER, &count) == E_OK && count;
 }
 

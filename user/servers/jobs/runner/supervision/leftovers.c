@@ -23,6 +23,8 @@ uint64_t share_of(const struct task *task)
 {
     uint64_t share = 0;
     uint8_t none;
+    if (task->conclusion.is_known)
+        return task->conclusion.share;
     if (task->process.control)
         (void)capture_save(task->process.control, DEADLINE_NEVER, SAVED_SHARE, 0, 0, os_startup_handle(STARTUP_SYSTEM),
                            &share, NULL, &none, sizeof none, NULL, NULL);
