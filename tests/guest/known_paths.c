@@ -30,16 +30,29 @@ static const char *numbered(int number)
     return paths[turn];
 }
 
-/* The first rounds also put the path into the table. */
+struct answer {
+    int error;
+    struct stat status;
+};
+
+static struct answer ask(int directory, const char *path)
+{
+    struct answer a;
+    memset(&a, 0, sizeof a);
+    a.error = fstatat(directory, path, &a.status, AT_SYMLINK_NOFOLLOW) ? errno : 0;
+    return a;
+}
+
+/* The first rounds also put the path into the table. A move between two calls changes the inode numbers. */
 static void compare(const char *path)
 {
     for (int i = 0; i < WARM_ROUNDS; i++) {
-        struct stat absolute = {0}, relative = {0};
-        const int own = lstat(path, &absolute) ? errno : 0;
-        const int servers = fstatat(root, path + 1, &relative, AT_SYMLINK_NOFOLLOW) ? errno : 0;
-        if (own != servers || memcmp(&absolute, &relative, sizeof absolute))
-            errx(1, "%s: error %d and size %ld, but the server has %d and %ld", path, own, (long)absolute.st_size,
-                 servers, (long)relative.st_size);
+        const struct answer before = ask(root, path + 1), own = ask(AT_FDCWD, path), after = ask(root, path + 1);
+        if (before.status.st_ino != after.status.st_ino)
+            continue;
+        if (own.error != after.error || memcmp(&own.status, &after.status, sizeof own.status))
+            errx(1, "%s: error %d and inode %lx, but the server has %d and %lx", path, own.error,
+                 (unsigned long)own.status.st_ino, after.error, (unsigned long)after.status.st_ino);
     }
 }
 

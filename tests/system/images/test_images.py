@@ -120,10 +120,11 @@ def test_what_a_program_knows_of_its_image_follows_each_change(cluster):
 def test_a_program_that_reads_its_image_by_itself_moves(cluster):
     sh(cluster, "run --job --name knows --movable --image box known_paths /data/knows.stop")
     cluster.wait_until(lambda: sh(cluster, "job logs knows"), "the task to begin", HANG_S)
-    for _ in range(2):
+    for _ in range(3):
         other = 3 - json.loads(sh(cluster, "job show knows --json"))["tasks"][0]["node"]
         sh(cluster, f"job move knows {other}")
-    assert sh(cluster, "touch /data/knows.stop; job wait knows >/dev/null; job logs knows").split() == ["ready", "intact"]
+    log = sh(cluster, "touch /data/knows.stop; job wait knows >/dev/null; job logs knows")
+    assert log.split() == ["ready", "intact"], log
 
 
 def test_a_layer_is_a_posix_file_system(cluster):

@@ -62,9 +62,9 @@ def test_proc_shows_a_file_that_a_program_reads_from_its_image_by_itself(cluster
     holder = "import os, time; os.dup2(os.open(os.__file__, 0), 9); f = open(os.__file__); "
     holder += "print(os.getpid(), f.fileno(), flush=True); time.sleep(999)"
     script = (f"coproc python3 -c {shlex.quote(holder)}; read pid n <&${{COPROC[0]}}; p=/proc/$pid/fd; "
-              "[ $(readlink $p/$n) = $(readlink $p/9) ] && cmp $p/$n $p/9 && basename $(readlink $p/$n); kill $pid")
+              "basename $(readlink -v $p/$n); md5sum $p/$n $p/9 | uniq -w 32 | wc -l; kill $pid")
     done = cluster.exec(1, f"image run {image_of(cluster, PYTHON)} bash -c {shlex.quote(script)}", HANG_S)
-    assert done.text.split() == ["os.py"]
+    assert done.text.split() == ["os.py", "1"], done.text
 
 
 def test_java_sees_its_cpu_limit(cluster):
