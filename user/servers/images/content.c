@@ -26,8 +26,9 @@
 #define PIN_RETRY_NS 1000000000ull
 #define TRIM_MS      250u
 
-#define TABLE_SHARE     64u /* of the node's memory, for the known paths of one image */
-#define TABLE_BYTES_MAX (16u << 20)
+#define SMALL_READ_BYTES 256u
+#define TABLE_SHARE      64u /* of the node's memory, for the known paths of one image */
+#define TABLE_BYTES_MAX  (16u << 20)
 
 uint64_t content_node_bytes;
 
@@ -210,9 +211,8 @@ static err_t load_and_read(struct content *c, uint64_t position, void *to, size_
     return E_OK;
 }
 
-static err_t read_root(void *context, uint64_t position, void *to, size_t bytes)
+static err_t read_blocks(struct content *c, uint64_t position, void *to, size_t bytes)
 {
-    struct content *c = context;
     err_t err = E_OK;
     for (size_t done = 0, part; !err && done < bytes; done += part) {
         part = MIN(bytes - done, IMAGE_BLOCK_BYTES - (position + done) % IMAGE_BLOCK_BYTES);
@@ -223,6 +223,29 @@ static err_t read_root(void *context, uint64_t position, void *to, size_t bytes)
         os_mutex_unlock(&c->reading);
     }
     return err;
+}
+
+/* A lookup or a listing makes many small reads in one page, and each read of the cache takes the kernel lock. */
+static err_t read_root(void *context, uint64_t position, void *to, size_t bytes)
+{
+    static __thread struct {
+        uint64_t serial, position; /* the serial is 0 if it holds nothing */
+        uint8_t bytes[PAGE_BYTES];
+    } last;
+    struct content *c = context;
+    const uint64_t skipped = position % PAGE_BYTES;
+    if (!c->serial || bytes > SMALL_READ_BYTES || skipped + bytes > PAGE_BYTES)
+        return read_blocks(c, position, to, bytes);
+    if (last.serial != c->serial || last.position != position - skipped) {
+        last.serial = 0;
+        last.position = position - skipped;
+        const err_t err = read_blocks(c, last.position, last.bytes, PAGE_BYTES);
+        if (err)
+            return err;
+        last.serial = c->serial;
+    }
+    memcpy(to, last.bytes + skipped, bytes);
+    return E_OK;
 }
 
 err_t content_grant(const struct content *c, handle_t reply)

@@ -31,6 +31,8 @@
 /* Times before 1970 are stored in two's complement. */
 static struct timespec timespec_of(uint64_t stored)
 {
+    if ((int64_t)stored >= 0)
+        return (struct timespec){(time_t)(stored / NS_PER_S), (long)(stored % NS_PER_S)};
     int64_t seconds = (int64_t)stored / NS_PER_S, rest = (int64_t)stored % NS_PER_S;
     return rest < 0 ? (struct timespec){seconds - 1, rest + NS_PER_S} : (struct timespec){seconds, rest};
 }

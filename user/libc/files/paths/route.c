@@ -67,11 +67,10 @@ static bool is_plain(const char *absolute)
 }
 
 /* Leaves out empty names and ".". Returns the length of the route's text, which `absolute` may be. */
-static size_t take_text(struct route *r, const char *absolute)
+static size_t take_text(struct route *r, const char *absolute, size_t length)
 {
     char *to = r->text;
     if (is_plain(absolute)) {
-        const size_t length = strlen(absolute);
         memmove(to, absolute, length + 1);
         return length;
     }
@@ -87,10 +86,10 @@ static size_t take_text(struct route *r, const char *absolute)
     return (size_t)(to - r->text);
 }
 
-static err_t start_at_mount(struct route *r, const char *absolute)
+static err_t start_at_mount(struct route *r, const char *absolute, size_t length)
 {
     r->must_advance = false;
-    const size_t length = take_text(r, absolute);
+    length = take_text(r, absolute, length);
     r->must_advance |= length >= PATH_MAX_BYTES;
     if (ids_are_dropped)
         r->is_exempt |= request_ids_exempt(r->text);
@@ -108,7 +107,7 @@ static err_t continue_with(struct route *r, const char *head, const char *separa
     memmove(r->text + rest_at, rest, rest_bytes + 1);
     memcpy(mempcpy(r->text, head, head_bytes), separator, rest_at - head_bytes);
     if (r->text[0] == '/')
-        return start_at_mount(r, r->text);
+        return start_at_mount(r, r->text, rest_at + rest_bytes);
     r->start.path = r->text[0] ? r->text : ".";
     r->start.name = NULL;
     r->must_advance = rest_at + rest_bytes >= PATH_MAX_BYTES;
@@ -375,7 +374,7 @@ static err_t begin(struct route *r, struct path_at path)
     if (length == LONG_PATH_BYTES)
         return E_TOO_LONG;
     if (*path.text == '/')
-        return start_at_mount(r, path.text);
+        return start_at_mount(r, path.text, length);
     r->start.path = path.text;
     r->must_advance = length >= PATH_MAX_BYTES;
     r->is_at_cwd = path.directory == AT_FDCWD;
