@@ -118,6 +118,7 @@ TESTS_BY_PATH += \
   user/linux/net/netlink.c=units,linux,images,mpi-debian-13 \
   user/linux/%,user/bin/trace.c=units,linux,debugging,valgrind \
   user/servers/process/debugging/%=units,guest,programs,debugging \
+  user/libc/files/%=units,guest,programs,images \
   user/libc/%,tools/patches/musl/%,tools/patches/newlib/%=units,guest,programs \
   user/bin/core/%,user/bin/loader.c,user/sdk/%,user/shell/%,user/servers/process/%=units,guest,programs \
   user/ports/busybox/%,tools/patches/busybox/%=guest,system,ports \
