@@ -171,7 +171,7 @@ def against_release(build: str, tasks: int) -> Iterator[Row]:
     now, before = (statistics.median(rates) for rates in zip(*rounds))
     yield Row("Tasks per second", now, "at least", kind=Kind.TIME)
     yield Row("Tasks per second of release 0.2", before, kind=Kind.CONTEXT)
-    yield Row("Task rate against release 0.2", now / before, "at least", 0.9, kind=Kind.RATIO)
+    yield Row("Task rate against release 0.2", now / before, "at least", 1, kind=Kind.RATIO)
 
 
 def sbatch_rate(cluster: Cluster, tasks: int) -> float:

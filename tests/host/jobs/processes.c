@@ -78,7 +78,7 @@ static uint32_t run_task(struct process *p)
 {
     while (!p->end.cause) {
         const uint64_t left = number(p, 1) - p->offset;
-        if (p->is_frozen || (!left && strcmp(p->words[3], "never") == 0)) {
+        if (p->is_frozen || (!left && (processes.stay || strcmp(p->words[3], "never") == 0))) {
             (void)wait_on(p, DEADLINE_NEVER);
         } else if (left) {
             print(p, left);

@@ -63,6 +63,32 @@ static void test_ends(void)
     CHECK_EQUAL(processes.running, 0);
 }
 
+static void count_running(const struct task_row *task, void *count)
+{
+    *(uint32_t *)count += task->state == TASK_RUNNING;
+}
+
+static uint32_t running_tasks(uint64_t job)
+{
+    uint32_t count = 0;
+    CHECK_EQUAL(control_tasks_each(&admin, job, count_running, &count), E_OK);
+    return count;
+}
+
+/* One task runs at a time, and the first for 300 ms. */
+static void test_a_start_after_a_short_task_waits_for_twice_its_time(void)
+{
+    const uint64_t job = submit("command = task 1 300 0\ncount = 2\ncpu = 4");
+    AWAIT(running_tasks(job) == 1);
+    CHECK_EQUAL(processes.tasks_started, 1);
+    AWAIT(processes.tasks_started == 2);
+    processes.stay = true;
+    sleep_ms(400);
+    CHECK_EQUAL(running_tasks(job), 0);
+    sleep_ms(400);
+    CHECK_EQUAL(running_tasks(job), 1);
+}
+
 /* It exits with status 0 a moment later. */
 static uint64_t submit_and_await_output(const char *job_file)
 {
@@ -325,6 +351,7 @@ int main(void)
 {
     TEST(test_tasks_run_and_leave_nothing);
     TEST(test_ends);
+    TEST(test_a_start_after_a_short_task_waits_for_twice_its_time);
     TEST(test_a_task_that_has_lost_files_does_not_succeed);
     TEST(test_health);
     TEST(test_most_variables);
