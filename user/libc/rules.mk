@@ -14,7 +14,7 @@ $(eval $(call USER_ARCHIVE,libshoal.a,$(LIBC_SOURCES),\
   -iquote user/libc $(USER_INCLUDE_C) $(MUSL_INCLUDE) $(USER_INCLUDE_OS) -isystem $(THIRD)/xxhash/src,\
   $(IDL_STAMP) $(NEWLIB_STAMP) $(MUSL_TREE).stamp $(THIRD)/xxhash/src.stamp))
 $(call user_objs,$(wildcard user/libc/stdio/*.c)): $(MUSL_TREE).stamp
-$(call user_objs,user/libc/text/scan.c): USER_INCLUDE += -iquote user/lib/plain $(LEAF_FLAGS)
+$(call user_objs,user/libc/text/scan.c): USER_INCLUDE += -Iuser/lib/plain $(LEAF_FLAGS)
 $(call user_objs,user/libc/memory/malloc.c): USER_INCLUDE += $(LEAF_FLAGS)
 build: $(USER)/libshoal.a
 

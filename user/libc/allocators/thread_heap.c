@@ -72,10 +72,14 @@ void libc_thread_heaps_pause(void)
             os_futex_wait(&(uint32_t){0}, 0, os_deadline_ms(1)); /* a yield would not run a thread of lower priority */
 }
 
-void libc_thread_heaps_resume(void)
+/* A thread that was about to wait in enter has left its mark in the child, whose next fork would wait for that. */
+void libc_thread_heaps_resume(bool is_child)
 {
-    if (is_paused)
-        is_paused = false;
+    if (!is_paused)
+        return;
+    for (struct thread_heap *heap = heaps; is_child && heap; heap = heap->next)
+        heap->is_inside = false;
+    is_paused = false;
 }
 
 static bool is_limited(void)

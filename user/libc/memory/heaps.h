@@ -64,4 +64,4 @@ OPTIONAL size_t libc_thread_heaps_estimate(void);
 
 /* Around fork, under the shared heap's lock. No other thread is inside mimalloc between these calls. */
 OPTIONAL void libc_thread_heaps_pause(void);
-OPTIONAL void libc_thread_heaps_resume(void);
+OPTIONAL void libc_thread_heaps_resume(bool is_child);

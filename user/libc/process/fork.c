@@ -114,7 +114,7 @@ static pid_t fork_held(const struct clone_loan *loan)
     struct sys_result r = clone_onto(child.budget, loan);
     libc_unlock();
     if (libc_thread_heaps_resume)
-        libc_thread_heaps_resume();
+        libc_thread_heaps_resume(!r.err && !r.value);
     __malloc_unlock(_REENT);
     library_state_unlock();
     if (!r.err && !r.value) {

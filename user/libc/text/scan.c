@@ -7,8 +7,7 @@
  * - The functions are weak, so that a program can define one of them and still use the others. */
 #include <abi/types.h>
 #include <string.h>
-
-#include "vector_width.h"
+#include <vector_width.h>
 
 #define REPLACEABLE __attribute__((weak, no_builtin, aligned(64))) /* the common path fits one cache line */
 #define INLINE      static inline __attribute__((always_inline))
