@@ -82,11 +82,11 @@ err_t descriptors_copy(struct descriptors *out, int at_least)
     return E_OK;
 }
 
-/* Returns the first descriptor from `fd` on whose file is private, or -1. */
-static int next_private(int fd)
+/* Returns the first descriptor from `fd` on whose position is private or held, or -1. */
+static int next_local(int fd)
 {
     libc_lock();
-    while (fd < end && !(table[fd].file && table[fd].file->position.is_private))
+    while (fd < end && !(table[fd].file && libc_position_is_local(table[fd].file)))
         fd++;
     const int found = fd < end ? fd : -1;
     libc_unlock();
@@ -95,7 +95,7 @@ static int next_private(int fd)
 
 void libc_fd_share_all(void)
 {
-    for (int fd = next_private(0); fd >= 0; fd = next_private(fd + 1)) {
+    for (int fd = next_local(0); fd >= 0; fd = next_local(fd + 1)) {
         struct open_file *file = file_for_reading(fd);
         if (!file)
             continue;
@@ -108,7 +108,7 @@ void libc_fd_share_all(void)
 void libc_fd_forked(void)
 {
     known_paths_forked();
-    for (int fd = next_private(0); fd >= 0; fd = next_private(fd + 1))
+    for (int fd = next_local(0); fd >= 0; fd = next_local(fd + 1))
         libc_position_forget(table[fd].file);
 }
 

@@ -101,12 +101,16 @@ void libc_position_give_back(struct open_file *file)
     struct file_position *p = &file->position;
     if (!is_held(p))
         return;
+    volatile struct signal_control *control = signal_control_of(os_ipc_buffer());
     signals_hold();
+    const uint32_t interrupt = control->interrupt;
+    control->interrupt = INTERRUPT_NEVER; /* the caller may be one that signals interrupt, such as flock */
     os_mutex_lock(&p->lock);
     if (is_held(p))
         tell_server(file);
     set_held(p, file_is_known(file));
     os_mutex_unlock(&p->lock);
+    control->interrupt = interrupt;
     signals_release();
 }
 
@@ -114,6 +118,11 @@ void libc_position_share(struct open_file *file)
 {
     __atomic_store_n(&file->position.is_private, false, __ATOMIC_SEQ_CST);
     libc_position_give_back(file);
+}
+
+bool libc_position_is_local(const struct open_file *file)
+{
+    return __atomic_load_n(&file->position.is_private, __ATOMIC_SEQ_CST) || is_held(&file->position);
 }
 
 void libc_position_forget(struct open_file *file)
