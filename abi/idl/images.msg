@@ -97,3 +97,11 @@ op look_up 48 "On a root: as names.attributes, but the answer is a struct known_
   in  string path[240]
   out bytes entry[256]
   fail E_NO_ENTRY, E_NOT_DIRECTORY, E_SYMLINK, E_INVALID
+
+op stand 49 "On a root: as direct_read.stand, for an open file of its layer. The grant covers the whole image, so the file alone cannot ask for it"
+  in  handle file
+  out u64 at
+  out u64 end
+  out u64 bytes
+  out u64 position
+  fail E_NOT_SUPPORTED

@@ -95,19 +95,21 @@ static err_t serve_read_bulk(struct request *r, const struct file_read_bulk_in *
     return err;
 }
 
-/* The grant is for the whole image, all of which the root's user may read. A copy in the layer or a watch recalls it.
- */
-static err_t serve_stand(struct request *r, const struct direct_read_stand_in *in, struct direct_read_stand_out *out)
+/* The request's handle keeps the file's object. A copy in the layer or a watch recalls the grant. */
+err_t serve_stand(struct request *r, const struct images_stand_in *in, struct images_stand_out *out)
 {
-    const struct object *file = file_of(r);
-    const struct entry *e = file->entry;
-    if (is_directory(file) || !(file->flags & OPEN_READ) || e->stored || file->copy || file->layer->space)
+    const struct layer *l = layer_of(r);
+    struct object *file = object_hold(vfs_badge_of(r, in->file));
+    if (!file)
         return E_NOT_SUPPORTED;
-    *out = (struct direct_read_stand_out){e->data.run_at, e->data.run_bytes, e->data.bytes, file->position};
-    return content_grant(file->layer->content, r->reply) ? E_NOT_SUPPORTED : E_OK;
+    const struct entry *e = file->layer == l ? file->entry : NULL;
+    const bool may_stand =
+        e && !is_directory(file) && file->flags & OPEN_READ && !e->stored && !file->copy && !l->space;
+    if (may_stand)
+        *out = (struct images_stand_out){e->data.run_at, e->data.run_bytes, e->data.bytes, file->position};
+    object_release(file);
+    return may_stand && !content_grant(l->content, r->reply) ? E_OK : E_NOT_SUPPORTED;
 }
-
-const struct direct_read_server direct_read_handlers = {.stand = serve_stand};
 
 static err_t serve_memory(struct request *r, const struct file_memory_in *in, struct file_memory_out *out)
 {

@@ -157,6 +157,7 @@ static const struct images_server image_handlers = {.mount = serve_mount,
                                                     .known_paths = serve_known_paths,
                                                     .look_up = serve_look_up,
                                                     .open_known = serve_open_known,
+                                                    .stand = serve_stand,
                                                     .begin_build = serve_begin_build,
                                                     .end_build = serve_end_build,
                                                     .mount_point = serve_mount_point,
@@ -189,7 +190,7 @@ static void end_work(void)
     __atomic_sub_fetch(&busy_workers, 1, __ATOMIC_RELAXED);
 }
 
-/* Open files take the services of files, roots the others, and the published endpoint only what needs no root. */
+/* Open files take the file service, roots the others, and the published endpoint only what needs no root. */
 static err_t dispatch_to(struct object *o, const struct service *service, struct request *r)
 {
     worker_of(r)->object = o;
@@ -201,8 +202,7 @@ static err_t dispatch_to(struct object *o, const struct service *service, struct
         return op == IMAGES_OP_MOUNT || op == IMAGES_OP_MAKE_STORE || op == IMAGES_OP_MAKE_GROUP_STORE
                    ? service->dispatch(service->handlers, r)
                    : E_BAD_SYSCALL;
-    const bool is_for_file = service->handlers == &file_handlers || service->handlers == &direct_read_handlers;
-    if (service->handlers != &capture_handlers && is_for_file != (o->entry != NULL))
+    if (service->handlers != &capture_handlers && (service->handlers == &file_handlers) != (o->entry != NULL))
         return E_BAD_SYSCALL;
     os_mutex_lock(&o->layer->mutex);
     layer_trim(o->layer);
@@ -235,7 +235,7 @@ static void worker_thread(void *worker)
         NAMES_SERVED_BY(&path_handlers),      FILE_SERVED_BY(&file_handlers),
         IMAGES_SERVED_BY(&image_handlers),    DIRECTORY_SERVED_BY(&directory_handlers),
         CAPTURE_SERVED_BY(&capture_handlers), INOTIFY_SERVED_BY(&inotify_handlers),
-        SPECIAL_SERVED_BY(&special_handlers), DIRECT_READ_SERVED_BY(&direct_read_handlers)};
+        SPECIAL_SERVED_BY(&special_handlers)};
     struct service outer[sizeof inner / sizeof *inner];
     struct server server = {.endpoint = server_endpoint, .services = outer, .closed = on_closed, .context = worker};
     for (const struct service *s = inner; s < inner + sizeof inner / sizeof *inner; s++)

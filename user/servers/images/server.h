@@ -4,7 +4,6 @@
 #include "layers/layer.h"
 
 #include <idl/capture.h>
-#include <idl/direct_read.h>
 #include <idl/file.h>
 #include <idl/images.h>
 #include <idl/inotify.h>
@@ -70,7 +69,7 @@ extern const struct names_server path_handlers;
 extern const struct inotify_server inotify_handlers;
 extern const struct special_server special_handlers;
 extern const struct file_server file_handlers;
-extern const struct direct_read_server direct_read_handlers;
+err_t serve_stand(struct request *r, const struct images_stand_in *in, struct images_stand_out *out);
 err_t serve_mount_point(struct request *r, const struct images_mount_point_in *in, struct images_mount_point_out *out);
 err_t serve_generated(struct request *r, const struct images_generated_in *in, struct images_generated_out *out);
 err_t serve_locate(struct request *r, const struct images_locate_in *in, struct images_locate_out *out);

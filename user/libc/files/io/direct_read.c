@@ -2,7 +2,9 @@
 
 #include <idl/direct_read.h>
 #include <idl/file.h>
+#include <idl/images.h>
 #include <os/syscall.h>
+#include <shoal/mounts.h>
 #include <sys/param.h>
 #include <unistd.h>
 
@@ -60,6 +62,22 @@ static err_t read_again(struct open_file *file, uint64_t position, bool has_adva
     return done ? E_OK : err;
 }
 
+/* For a file of an image, only the root can give the grant. */
+static err_t request_standing(struct open_file *file, uint64_t *position_out)
+{
+    if (file->device != FILE_DEVICE_IMAGE) {
+        const err_t err =
+            direct_read_stand(file->handle, DEADLINE_NEVER, &standing.at, &standing.end, &standing.bytes, position_out);
+        if (err != E_BAD_SYSCALL)
+            return err;
+    }
+    const err_t err = images_stand(shoal_root(), DEADLINE_NEVER, file->handle, &standing.at, &standing.end,
+                                   &standing.bytes, position_out);
+    if (!err)
+        file->device = FILE_DEVICE_IMAGE;
+    return err;
+}
+
 bool direct_read_ask(struct open_file *file, uint64_t *position_out)
 {
     if (!file->is_large)
@@ -69,7 +87,7 @@ bool direct_read_ask(struct open_file *file, uint64_t *position_out)
         return false;
     }
     libc_standing_subject = 0;
-    if (direct_read_stand(file->handle, DEADLINE_NEVER, &standing.at, &standing.end, &standing.bytes, position_out)) {
+    if (request_standing(file, position_out)) {
         __atomic_store_n(&file->standing_pause, REFUSAL_PAUSE, __ATOMIC_RELAXED);
         return false;
     }
