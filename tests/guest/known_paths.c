@@ -1,23 +1,30 @@
 /* known_paths [STOP]: checks what a program learns about its image without a message against the server's answers,
  * which relative paths get. It needs /many/file-number-N with the text N, and /app/random. With STOP it goes on reading
- * one file of the image until that path exists. */
+ * one file of the image until that path exists. With --ask it only says whether the server offers its table. */
 #define _GNU_SOURCE
 #include <err.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <idl/direct_read.h>
+#include <idl/images.h>
 #include <os/syscall.h>
+#include <pthread.h>
 #include <shoal/fd.h>
+#include <shoal/mounts.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/file.h>
 #include <sys/inotify.h>
 #include <sys/stat.h>
+#include <sys/time.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #define CHECK(condition) ((condition) ? (void)0 : err(1, "line %d: %s", __LINE__, #condition))
 
-enum { RANDOM_BYTES = 300001, PIECE_BYTES = 4099, WARM_ROUNDS = 16 };
+enum { RANDOM_BYTES = 300001, PIECE_BYTES = 4099, WARM_ROUNDS = 16, FORKS = 15, HANG_S = 60, SIGNALS = 200 };
 
 static int root;
 static char expected[RANDOM_BYTES], got[RANDOM_BYTES + 1];
@@ -81,7 +88,8 @@ static void write_text(const char *path, int flags, const char *text)
 
 static void expect_rest(int fd, const char *text)
 {
-    CHECK(read(fd, got, sizeof got) == (ssize_t)strlen(text) && !memcmp(got, text, strlen(text)) && !close(fd));
+    char rest[64];
+    CHECK(read(fd, rest, sizeof rest) == (ssize_t)strlen(text) && !memcmp(rest, text, strlen(text)) && !close(fd));
 }
 
 static void read_in_pieces(int fd)
@@ -154,6 +162,66 @@ static void child_shares_the_position(void)
     expect_rest(fd, "3");
 }
 
+/* Each child uses every descriptor, also one that the other thread was just opening at the server. */
+static void *open_and_fork(void *path)
+{
+    for (int i = 0, status; i < FORKS; i++) {
+        const int fd = open(path, O_RDONLY);
+        const pid_t child = fork();
+        if (!child) {
+            alarm(HANG_S);
+            for (int other = 0; other < 32; other++)
+                fcntl(other, F_GETFL);
+            _exit(0);
+        }
+        CHECK(child > 0 && waitpid(child, &status, 0) == child && !status);
+        expect_rest(fd, strrchr(path, '-') + 1);
+    }
+    return NULL;
+}
+
+static void threads_fork_at_once(void)
+{
+    pthread_t other;
+    CHECK(!close(open_known("/many/file-number-124")) && !close(open_known("/many/file-number-125")));
+    CHECK(!pthread_create(&other, NULL, open_and_fork, "/many/file-number-124"));
+    open_and_fork("/many/file-number-125");
+    CHECK(!pthread_join(other, NULL));
+}
+
+static volatile sig_atomic_t signals_handled;
+
+static void count_signal(int number)
+{
+    signals_handled++;
+}
+
+/* Signals may interrupt flock, but not its opening of the file. */
+static void signals_leave_the_file_usable(void)
+{
+    CHECK(!sigaction(SIGALRM, &(struct sigaction){.sa_handler = count_signal}, NULL));
+    CHECK(!setitimer(ITIMER_REAL, &(struct itimerval){{0, 3000}, {0, 3000}}, NULL));
+    while (signals_handled < SIGNALS) {
+        const int fd = open(numbered(126), O_RDONLY);
+        CHECK(read(fd, got, 1) == 1 && (!flock(fd, LOCK_SH) || errno == EINTR));
+        expect_rest(fd, "26");
+    }
+    CHECK(!setitimer(ITIMER_REAL, &(struct itimerval){0}, NULL));
+}
+
+/* A descriptor may be passed to another account, which must not get the rest of the image with it. */
+static void only_the_root_grants_the_image(void)
+{
+    uint64_t bytes;
+    const int fd = openat(root, "app/random", O_RDONLY);
+    const handle_t file = shoal_fd_handle(fd);
+    CHECK(direct_read_stand(file, DEADLINE_NEVER, NULL, NULL, NULL, NULL) == E_BAD_SYSCALL);
+    CHECK(images_stand(file, DEADLINE_NEVER, file, NULL, NULL, NULL, NULL) == E_BAD_SYSCALL);
+    CHECK(images_stand(shoal_root(), DEADLINE_NEVER, shoal_root(), NULL, NULL, NULL, NULL) == E_NOT_SUPPORTED);
+    CHECK(!images_stand(shoal_root(), DEADLINE_NEVER, file, NULL, NULL, &bytes, NULL) && bytes == RANDOM_BYTES);
+    CHECK(!close(fd));
+}
+
 /* The server has opened this one, and the program reads it under a grant of its own. */
 static void large_file_follows_its_copy(void)
 {
@@ -183,6 +251,11 @@ static void watch_sees_reads(void)
 
 int main(int count, char **words)
 {
+    if (count > 1 && !strcmp(words[1], "--ask")) {
+        const err_t refusal =
+            images_known_paths(shoal_root(), DEADLINE_NEVER, NULL, NULL, NULL, NULL, got, sizeof got, NULL);
+        return puts(refusal ? "refused" : "offered") < 0;
+    }
     root = open("/", O_RDONLY | O_DIRECTORY);
     CHECK(read(openat(root, "app/random", O_RDONLY), expected, RANDOM_BYTES) == RANDOM_BYTES);
     const int random = open_known("/app/random"), changed_later = open_known(numbered(99));
@@ -200,6 +273,9 @@ int main(int count, char **words)
     write_text(numbered(99), O_APPEND, "!");
     expect_rest(changed_later, "99!");
     child_shares_the_position();
+    threads_fork_at_once();
+    signals_leave_the_file_usable();
+    only_the_root_grants_the_image();
     large_file_follows_its_copy();
     many_names_change();
     watch_sees_reads();

@@ -9,6 +9,7 @@
 #include <idl/scratch.h>
 #include <os/service.h>
 #include <os/startup.h>
+#include <shoal/format_level.h>
 #include <shoal/net_mounts.h>
 #include <shoal/network.h>
 #include <sys/stat.h>
@@ -269,6 +270,7 @@ err_t content_memory(struct content *c, uint64_t inode, const struct erofs_data 
 err_t content_grant(const struct content *c, handle_t reply) { return E_OK; }
 void content_add_known(const struct content *c, const struct known_path *path) { abort(); }
 struct known_key shoal_known_key(const char *path, size_t bytes, uint32_t user) { abort(); }
+bool shoal_level_is_below(uint32_t wanted) { return false; }
 void content_recall(const struct content *c) {}
 err_t lent_write(handle_t reply, uint64_t offset, const void *from, uint64_t bytes) { abort(); }
 

@@ -8,6 +8,7 @@ from typing import Any
 
 import pytest
 from access_clients import TOP, Api, ok, run, shell
+from images import add_image
 from limits import HANG_S
 from sdk_build import image_with
 from shoalcluster import paths
@@ -293,6 +294,23 @@ def test_a_task_that_tries_new_linux_calls_stays_movable(recorded, answers, mach
         cluster.wait_until(lambda: cluster.exec(1, "upgrade finalize", limit=HANG_S).status == 0, "finalized", HANG_S)
         said = shell(cluster, "touch /data/sealer.stop; job wait sealer > /dev/null; job logs sealer")
         assert said == "ready\n1 tests, 0 failed\n"
+    finally:
+        cluster.down()
+
+
+@pytest.mark.parametrize("release", ["0.6"], indirect=True)
+def test_known_paths_wait_for_their_level(recorded, answers, machines, logs, tmp_path):
+    """A task with a known file could not go on after a move to a node that still runs the release."""
+    (tmp_path / "root/etc").mkdir(parents=True)
+    cluster = Cluster.up(folder=str(recorded / "cluster"), attached=True, accel="tcg", logs=str(logs), node_settings=machines,
+                         cpu=answers.get("cpu", "max"))
+    try:
+        wait_ready(cluster)
+        add_image(cluster, "bare", tmp_path / "root")
+        ask = "image run bare /shoal/bin/known_paths --ask"
+        assert shell(cluster, ask) == "refused\n"
+        cluster.wait_until(lambda: cluster.exec(1, "upgrade finalize", limit=HANG_S).status == 0, "finalized", HANG_S)
+        cluster.wait_until(lambda: shell(cluster, ask) == "offered\n", "the table", HANG_S)
     finally:
         cluster.down()
 

@@ -7,9 +7,11 @@
 #include <abi/mounts.h>
 #include <base/assert.h>
 #include <base/crc32c.h>
+#include <shoal/format_level.h>
 #include <string.h>
 
-#define MARKED_NAMES_MAX 32u /* in one directory */
+#define MARKED_NAMES_MAX  32u /* in one directory */
+#define LEVEL_KNOWN_PATHS 8u  /* a task that moved to a node of an earlier release could not use its known files */
 
 static bool is_of_image(const struct entry *e)
 {
@@ -92,7 +94,7 @@ static bool uses_table(const struct layer *l)
 err_t serve_known_paths(struct request *r, const struct images_known_paths_in *in, struct images_known_paths_out *out)
 {
     const struct layer *l = layer_of(r);
-    if (!uses_table(l) || content_grant(l->content, r->reply))
+    if (!uses_table(l) || shoal_level_is_below(LEVEL_KNOWN_PATHS) || content_grant(l->content, r->reply))
         return E_NOT_SUPPORTED;
     l->known->is_used = true;
     *out = (struct images_known_paths_out){
