@@ -146,6 +146,7 @@ def test_every_creator_keeps_the_group_and_the_bit(cluster, people, tmp_path):
     ok(alice(f"""set -e; umask 22; cd {top}; tar xf ~/a.tar; tar czf a.tgz src; cp -r ~/src copy; cp ~/a.tar .
                  gzip a.tar; unzip -q ~/a.zip
                  mkdir -m 750 m; mkdir -pm 700 q/r; install -D ~/a.zip i/f; mkdir -m 00750 exact; mkdir p; tar xpf ~/a.tar -C p
+                 mkdir -p n/in cleared; chmod -R 770 n; chmod 00770 cleared
                  sbatch -QW -o batch --wrap 'srun -o step true'; srun -N2 -o 'rank%t' true; trace -o trace true
                  ulimit -c unlimited; sh -c 'kill -ABRT $$' || mv core.* core"""))
     ok(sftp(alice, f"mkdir {top}/sftp\nput -p {tmp_path}/a.zip {top}/sftp"))
@@ -157,7 +158,8 @@ def test_every_creator_keeps_the_group_and_the_bit(cluster, people, tmp_path):
     assert [name for name, group, *_ in rows if group != "lab"] == []
     assert {name: mode for name, _, kind, mode in rows if kind[0] == "d"} == {
         "src": "2755", "src/ro": "2555", "copy": "2755", "copy/ro": "2555", "d": "2755", "m": "2750", "q": "2755", "q/r": "2700",
-        "i": "2755", "sftp": "2755", "exact": "750", "p": "2755", "p/src": "755", "p/src/ro": "555"}
+        "i": "2755", "sftp": "2755", "exact": "750", "p": "2755", "p/src": "755", "p/src/ro": "555",
+        "n": "2770", "n/in": "2770", "cleared": "770"}
     shell(cluster, f"rm -r {top}")
 
 
@@ -165,6 +167,7 @@ def test_a_partition_admits_the_members_of_its_groups(cluster, people):
     alice, bob, carol = people
     shell(cluster, "access group create ours alice bob")
     shell(cluster, "scontrol create PartitionName=ours Nodes=ALL AllowGroups=ours AllowAccounts=ALL")
+    shell(cluster, "scontrol update PartitionName=ours AllowAccounts=ALL")
     assert "AllowGroups=ours AllowAccounts=ALL" in ok(carol("scontrol show partition ours"))
     assert ok(carol("sinfo -ho '%R %g'")) == "ours ours\nall all\n"
     held = int(ok(carol("sbatch --parsable -H --wrap true")))
@@ -184,6 +187,7 @@ def test_a_partition_admits_the_members_of_its_groups(cluster, people):
     assert (listed["accounts"], listed["groups"]) == (["carol"], ["ours"])
     for command, text in (("scontrol update PartitionName=ours AllowGroups=lab,nosuch", b"nosuch: no such account or group"),
                           ("scontrol update PartitionName=ours AllowGroups=lab AllowAccounts=bob", b"differ"),
+                          ("scontrol update PartitionName=ours AllowGroups=none", b"no such account or group"),
                           ("job partition ours groups=bob", b"bob: no such group")):
         assert text in cluster.ssh(1, command).stderr
     assert b"only an admin" in bob("job partition ours groups=lab").stderr

@@ -183,6 +183,8 @@ def test_a_job_gets_a_temporary_directory_that_exists(alice):
     assert re.fullmatch(r"(/tmp/mine/tmp\.\w+\n){2}", ok(alice(script)))
     done = alice("TMPDIR=/no/such srun printenv TMPDIR")
     assert done.stdout == b"/tmp\n" and b"/no/such cannot be created" in done.stderr
+    done = alice("mkdir -m 500 closed; TMPDIR=$PWD/closed srun printenv TMPDIR")
+    assert done.stdout == b"/tmp\n" and b"closed cannot be written" in done.stderr
 
 
 def test_account_replaces_its_own_key(cluster, alice, tmp_path_factory):

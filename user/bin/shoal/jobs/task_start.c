@@ -124,15 +124,17 @@ static bool load_variables(const struct start *s)
     return is_loaded;
 }
 
-/* As in Slurm. The submitter's directory may exist only on its node, or in its environment there. */
+/* As in Slurm. The submitter's directory may exist only on its node, or in its environment there. Another account's
+ * task may also have created a private one of that name. */
 static void provide_temporary_directory(void)
 {
-    struct stat status;
     const char *path = getenv("TMPDIR");
-    if (!path || path[0] != '/' || strcmp(path, "/tmp") == 0 || stat(path, &status) == 0 || mkdir(path, 0700) == 0 ||
-        errno == EEXIST)
+    if (!path || path[0] != '/' || strcmp(path, "/tmp") == 0)
         return;
-    fail("warning: TMPDIR is /tmp, since %s cannot be created: %s", path, strerror(errno));
+    const bool exists = access(path, F_OK) == 0 || mkdir(path, 0700) == 0 || errno == EEXIST;
+    if (exists && access(path, W_OK | X_OK) == 0)
+        return;
+    fail("warning: TMPDIR is /tmp, since %s cannot be %s: %s", path, exists ? "written" : "created", strerror(errno));
     set_variable("TMPDIR", "/tmp");
 }
 

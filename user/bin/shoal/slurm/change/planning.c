@@ -125,7 +125,7 @@ static void add_allowed(const char *list)
     const char *accounts = NULL, *groups = NULL;
     for (char **name = split_list(means_everybody(list) ? "" : list, ","); *name; name++) {
         uint32_t id;
-        if (list_has("root,admin,user,none", *name) || os_account_id(control()->cluster, *name, &id) == E_OK)
+        if (list_has("root,admin,user", *name) || os_account_id(control()->cluster, *name, &id) == E_OK)
             append_name(&accounts, strcmp(*name, "root") == 0 ? "admin" : *name);
         else if (os_group_id(control()->cluster, *name, &id) == E_OK)
             append_name(&groups, *name);
@@ -134,6 +134,12 @@ static void add_allowed(const char *list)
     }
     add_setting("accounts", accounts ? accounts : "none");
     add_setting("groups", groups ? groups : "none");
+}
+
+/* A partition with groups shows AllowAccounts=ALL, so setting that value must not open it. */
+static bool repeats_all_accounts(struct assignment a, const struct slurm_partition *old)
+{
+    return means(a.key, "AllowAccounts", 6) && means_everybody(a.value) && old->defined && old->defined->groups.count;
 }
 
 static void add_to_partition(struct assignment a, struct node_set *nodes, const char **allowed)
@@ -170,8 +176,11 @@ static void set_partition(bool creates, const char *name, char **words)
         add_setting("default", "yes");
     else if (creates)
         add_setting("nodes", "");
-    for (; *words; words++)
-        add_to_partition(assignment_of(*words), &nodes, &allowed);
+    for (; *words; words++) {
+        const struct assignment a = assignment_of(*words);
+        if (!repeats_all_accounts(a, old))
+            add_to_partition(a, &nodes, &allowed);
+    }
     if (allowed)
         add_allowed(allowed);
     slurm_check(control_partition_set(control(), name, settings));
