@@ -156,6 +156,9 @@ def test_proc_leads_only_the_owner_to_the_files_of_a_job(cluster, alice, bob, no
         assert said(alice, f"{script} look {folder} {pid}") == SEEN.format(folder)
         assert len(said(alice, f"{script} try {folder} {pid}").split()) == 9
         assert said(bob, f"{script} try {folder} {pid}") == ""
+        its = f"/proc/{pid}/root/etc"
+        own, by_path, by_descriptor = said(alice, f"on {node} {IN_IMAGE} sh -c 'stat -c %d:%i /etc {its} - <{its}'").split()
+        assert own != by_path == by_descriptor  # diff -r does not enter two directories that are the same
     finally:
         ok(alice("job stop files; job remove files"))
 

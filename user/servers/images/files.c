@@ -47,6 +47,7 @@ static err_t present_attributes(struct object *file, struct file_attributes *out
 {
     uint8_t bytes[FILE_ATTRIBUTES_ATTRIBUTES_MAX];
     *out = file->entry->attributes;
+    object_show_attributes(file, out);
     err_t err = follow_copy(file);
     if (err || !file->copy || (err = file_attributes(file->copy, DEADLINE_NEVER, bytes, sizeof bytes, NULL)))
         return err;

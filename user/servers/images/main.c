@@ -120,7 +120,8 @@ static err_t serve_visit(struct request *r, const struct images_visit_in *in, st
         return E_ACCESS;
     struct layer *l = o->layer;
     os_mutex_lock(&l->mutex);
-    const err_t err = user == l->user || user == OWNER_ADMIN ? object_create(l, NULL, 0, &out->root) : E_ACCESS;
+    const err_t err =
+        user == l->user || user == OWNER_ADMIN ? object_create(l, NULL, OBJECT_VISIT, &out->root) : E_ACCESS;
     os_mutex_unlock(&l->mutex);
     object_release(o);
     out->root_give = !err;

@@ -5,9 +5,12 @@
  * object, so a worker that finds an object under `lock` can add its own. */
 #include "layers/layer_events.h"
 
+#include <abi/mounts.h>
 #include <base/assert.h>
 #include <stdlib.h>
 
+#define VISITED_INODES (LAYER_NEW_INODES + LAYER_NEW_INODES / 2) /* no new directory reaches these */
+#define VISITED_LAYERS (1u << 29)
 #define OPEN_FILES_MAX 16384u /* of one root */
 #define CALLER_RIGHTS  (RIGHT_CALL | RIGHT_DUP | RIGHT_TRANSFER | RIGHT_INFO)
 
@@ -74,7 +77,8 @@ err_t object_create(struct layer *l, struct entry *e, uint32_t flags, handle_t *
     struct object *o = l->badges <= OPEN_FILES_MAX ? malloc(sizeof *o) : NULL;
     if (!o)
         return E_FULL;
-    *o = (struct object){.layer = l, .entry = e, .flags = flags, .holds = 1};
+    *o = (struct object){
+        .layer = l, .entry = e, .flags = flags & ~OBJECT_VISIT, .holds = 1, .is_visit = flags & OBJECT_VISIT};
     uint64_t badge = enter(o);
     err_t err = badge ? os_handle_mint(server_endpoint, badge, CALLER_RIGHTS, handle_out) : E_NO_MEMORY;
     if (err) {
@@ -87,6 +91,15 @@ err_t object_create(struct layer *l, struct entry *e, uint32_t flags, handle_t *
         e->opens++;
     events_of_object(o, IN_OPEN);
     return E_OK;
+}
+
+/* An image's directory has one inode number in all layers, although each has its own files in it. A visitor sees
+ * several layers, and diff -r would take two such directories for the same. */
+void object_show_attributes(const struct object *o, struct file_attributes *attributes)
+{
+    if (o->is_visit && attributes->kind == FILE_DIRECTORY && attributes->inode < LAYER_NEW_INODES)
+        attributes->inode =
+            VISITED_INODES + ((uint64_t)o->layer->number % VISITED_LAYERS << 32) + (uint32_t)attributes->inode;
 }
 
 struct object *object_hold(uint64_t badge)

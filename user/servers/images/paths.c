@@ -246,7 +246,10 @@ static err_t serve_open(struct request *r, const struct directory_open_at_in *in
         return open_unnamed(l, &p, in->flags, out);
     if (p.exists && (err = shared_copy(l, entry_of(&p.node), in->flags & OPEN_TRUNCATE)))
         return err;
-    return p.exists ? open_existing(l, entry_of(&p.node), in->flags, v.ids, out) : open_new(l, &p, in->flags, out);
+    if (!p.exists)
+        return open_new(l, &p, in->flags, out);
+    const uint32_t visit = worker_of(r)->object->is_visit && p.node.kind == FILE_DIRECTORY ? OBJECT_VISIT : 0;
+    return open_existing(l, entry_of(&p.node), in->flags | visit, v.ids, out);
 }
 
 /* The request's handle keeps the object. A file that was removed cannot be copied into the layer. */
@@ -391,7 +394,9 @@ static err_t serve_attributes(struct request *r, const struct directory_attribut
     void *attributes = worker_of(r)->scratch;
     *out = (struct directory_attributes_at_out){attributes, sizeof(struct file_attributes)};
     err_t err = find(r, in->directory, in->path, in->follow, &e);
-    return err ? err : entry_attributes(layer_of(r), e, attributes);
+    if (!err && !(err = entry_attributes(layer_of(r), e, attributes)))
+        object_show_attributes(worker_of(r)->object, attributes);
+    return err;
 }
 
 static err_t serve_change(struct request *r, const struct directory_change_at_in *in,

@@ -24,7 +24,11 @@ struct object {
     handle_t copy;  /* the entry's stored file, once this object has used it: see files.c */
     uint32_t flags; /* enum open_flags */
     uint32_t holds; /* its handles count as one, and so does each request in progress */
+    bool is_visit;  /* it is a root from images.visit, or a directory that was opened through one */
 };
+
+/* For object_create, beside enum open_flags. */
+#define OBJECT_VISIT (1u << 31)
 
 /* A thread that serves. Handlers run with the mutex of their object's layer. */
 struct worker {
@@ -46,6 +50,8 @@ static inline struct layer *layer_of(const struct request *r)
 extern handle_t server_endpoint;
 /* With the layer's mutex, unless the layer is new. The handle is to be given away. */
 err_t object_create(struct layer *l, struct entry *e, uint32_t flags, handle_t *handle_out);
+/* Changes a file's attributes to those that this object shows. */
+void object_show_attributes(const struct object *o, struct file_attributes *attributes);
 /* NULL: no such object. */
 struct object *object_hold(uint64_t badge);
 /* These two block. They take the layer's mutex, and destroy a layer with its last object, unless it is an
