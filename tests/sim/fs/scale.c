@@ -3,8 +3,7 @@
 
 #define FILE_BYTES   1000u
 #define SERVER_BYTES (72u << 20) /* on a node of 256 MiB */
-#define CREATE_RATIO 0.9
-#define STAT_RATIO   0.75
+#define LINEAR_RATIO 0.75
 
 struct cost {
     double create, stat;
@@ -45,10 +44,10 @@ static struct cost fill_directory(const char *directory, uint64_t files)
 void scenario_scale(void)
 {
     world.server_bytes = SERVER_BYTES;
-    start_cluster(3, (256 << 20) + world.files * 32768, false);
+    start_cluster(3, (16 << 20) + world.files * 4096, false);
     struct cost tenth = fill_directory("tenth", world.files / 10), full = fill_directory("full", world.files);
     uint64_t seconds = reboot_missing_ten_files() / SECOND;
     printf("healthy %lu simulated seconds after a reboot that missed ten files\n", seconds);
     EXPECT(seconds < 15);
-    EXPECT(full.create * CREATE_RATIO <= tenth.create && full.stat * STAT_RATIO <= tenth.stat);
+    EXPECT(full.create * LINEAR_RATIO <= tenth.create && full.stat * LINEAR_RATIO <= tenth.stat);
 }

@@ -103,9 +103,9 @@ struct flaw {
     uint64_t id;
 };
 
-/* Nothing is free below the first cursor, no aligned run of TRANSFER_BLOCKS below the second, nothing from the third
- * on, and no aligned run from the fourth on. */
-enum { LOWEST_BLOCK, LOWEST_RUN, HIGHEST_END, HIGHEST_RUN_END, CURSORS };
+/* Nothing is free below the first cursor, no aligned run of TRANSFER_BLOCKS below the second, and nothing from the
+ * third on. */
+enum { LOWEST_BLOCK, LOWEST_RUN, HIGHEST_END, CURSORS };
 
 /* See slots.h. */
 struct lent_slots {
@@ -151,9 +151,6 @@ struct format2 {
     struct array group; /* the changes since the last commit, as they will be logged */
     uint32_t log_used, log_groups;
 
-    struct array new_pages; /* of the merge in progress; see tree.c */
-    size_t unwritten_pages; /* among those */
-
     struct cached_page *cache;
     size_t cache_pages;
 };
@@ -193,7 +190,7 @@ bool bitmap_load(struct store *s);
 void bitmap_save(struct store *s);
 
 /* blocks.c; all but blocks_release and cursors_include block. */
-enum placing { PLACE_BODY, PLACE_LOW /* the first copy of pages */, PLACE_HIGH /* far from the first copy */ };
+enum placing { PLACE_LOW, PLACE_HIGH /* far from the first copy */ };
 void bitmap_reset(struct format2 *v2);
 bool block_is_used(struct format2 *v2, uint64_t block);
 bool run_is_free(struct format2 *v2, uint64_t first); /* an aligned one of TRANSFER_BLOCKS */

@@ -7,7 +7,6 @@
  * 1. A tree changes only in tree_merge, which takes changes in the order of their ids. It writes new pages and
  *    releases the old ones without overwriting them, so the last checkpoint stays whole.
  * 2. Each page is written to two different blocks, which are allocated from opposite ends of the disk and read back.
- *    Up to TRANSFER_BLOCKS pages share those transfers. Until a new page is written, its parent names it by its number.
  * 3. A copy is used only if it matches the checksum in its parent, or for a root, in the superblock.
  * 4. A read that finds a flaw records it, and the next commit replaces the page.
  * 5. A lost page reads as empty, but the ids that it covers are first put in doubt (doubt.c). The page is not read
@@ -15,8 +14,6 @@
 #include "store/format2/format2.h"
 
 #define PAGE_ROOM     (BLOCK_BYTES - sizeof(uint16_t))
-#define UNWRITTEN     UINT64_MAX            /* as a child's first block. Its second is then an index of `new_pages` */
-#define UNWRITTEN_MAX (2 * TRANSFER_BLOCKS) /* some of them wait for their children */
 #define REMAINDER_MIN (PAGE_ROOM / 4)
 
 /* A page, and the ids that it covers. */
@@ -25,11 +22,6 @@ struct node {
     uint8_t height;     /* 1: a leaf */
     struct child child; /* no blocks: a page without cells */
     uint64_t first, last;
-};
-
-struct new_page {
-    struct buffer *page; /* NULL: it is written, and `child` has its blocks and checksum */
-    struct child child;
 };
 
 struct walk {
@@ -203,62 +195,10 @@ void trees_rebuild_bitmap(struct store *s)
     }
 }
 
-/* Fills in a child that is new. False: it is not written yet. */
-static bool resolve_child(const struct format2 *v2, struct child *child)
-{
-    if (child->blocks[0] != UNWRITTEN)
-        return true;
-    const struct new_page *new = (const struct new_page *)v2->new_pages.at + child->blocks[1];
-    if (!new->page)
-        *child = new->child;
-    return !new->page;
-}
-
-static bool resolve_children(const struct format2 *v2, struct buffer *page)
-{
-    const struct slice cells = cells_of(page);
-    EACH_CELL(cell, cells)
-    {
-        if (cell->kind == CELL_CHILD && !resolve_child(v2, (struct child *)cell->payload))
-            return false;
-    }
-    return true;
-}
-
-/* Writes the oldest pages whose children are written, as many as fit a transfer. */
-static void write_batch(struct store *s)
-{
-    struct new_page *batch[TRANSFER_BLOCKS];
-    uint64_t blocks[COPIES][TRANSFER_BLOCKS] = {0};
-    struct array pages = {0};
-    size_t count = 0;
-    EACH (struct new_page, new, s->v2->new_pages) {
-        if (new->page && count < TRANSFER_BLOCKS &&resolve_children(s->v2, new->page)) {
-            batch[count++] = new;
-            array_add(&pages, buffer_slice(new->page));
-        }
-    }
-    ASSERT(count); /* a child is older than its parent */
-    for (uint32_t copy = 0; copy < COPIES; copy++)
-        blocks_write_verified(s, array_slice(&pages), copy ? PLACE_HIGH : PLACE_LOW, blocks[copy]);
-    array_free(&pages);
-    for (size_t i = 0; i < count; i++) {
-        struct child *child = &batch[i]->child;
-        for (uint32_t copy = 0; copy < COPIES; copy++)
-            child->blocks[copy] = blocks[copy][i];
-        ASSERT(s->failed || child->blocks[0] != child->blocks[1]);
-        child->checksum = checksum(buffer_slice(batch[i]->page), 0);
-        cache_page(s, child, batch[i]->page);
-        buffer_drop(batch[i]->page);
-        batch[i]->page = NULL;
-    }
-    s->v2->unwritten_pages -= count;
-}
-
 static void write_page(struct store *s, struct slice cells, struct array *parent)
 {
     struct cell reference = {((const struct cell *)cells.at)->id, 0, sizeof(struct child), CELL_CHILD};
-    struct child child = {.blocks = {UNWRITTEN, s->v2->new_pages.bytes / sizeof(struct new_page)}};
+    struct child child = {0};
     uint16_t bytes = (uint16_t)cells.bytes;
     struct buffer *page = buffer_new(BLOCK_BYTES);
     memset(page->data, 0, BLOCK_BYTES);
@@ -270,12 +210,17 @@ static void write_page(struct store *s, struct slice cells, struct array *parent
         reference.stamp = larger(reference.stamp, cell->stamp);
         child.records += cell->kind == CELL_CHILD ? ((const struct child *)cell->payload)->records : 1;
     }
+    child.checksum = checksum(buffer_slice(page), 0);
+    for (uint32_t copy = 0; copy < COPIES; copy++) {
+        uint64_t block = 0;
+        blocks_write_verified(s, buffer_slice(page), copy ? PLACE_HIGH : PLACE_LOW, &block);
+        child.blocks[copy] = block;
+    }
+    ASSERT(s->failed || child.blocks[0] != child.blocks[1]);
+    cache_page(s, &child, page);
+    buffer_drop(page);
     array_add(parent, SLICE_OF(reference));
     array_add(parent, SLICE_OF(child));
-    const struct new_page new = {page, child};
-    array_add(&s->v2->new_pages, SLICE_OF(new));
-    if (++s->v2->unwritten_pages == UNWRITTEN_MAX)
-        write_batch(s);
 }
 
 /* The first of the cells, for a page that is not the last. It may end early, if its tails then waste less of their last
@@ -394,13 +339,9 @@ void tree_merge(struct store *s, enum table table, struct slice changes)
         write_pages(s, table, &cells, &above);
         cells = above;
     }
-    while (s->v2->unwritten_pages)
-        write_batch(s);
     struct tree tree = {0};
     if (cells.bytes)
         tree = (struct tree){height - 1, *(const struct child *)((const struct cell *)cells.at)->payload};
-    (void)resolve_child(s->v2, &tree.root);
     s->v2->super.trees[table] = tree;
-    array_free(&s->v2->new_pages);
     array_free(&cells);
 }
