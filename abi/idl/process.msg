@@ -267,10 +267,11 @@ op descriptor 100 "The lowest descriptor from `least` on of a process that the c
   out optional handle file
   fail E_NOT_FOUND, E_NO_ENTRY, E_ACCESS, E_NOT_SUPPORTED
 
-op known_descriptor 104 "If `descriptor` has no file for a number, because the process reads a file of its image by itself: the path of that"
+op known_descriptor 104 "If `descriptor` has no file for a number, because the process reads a file of its image by itself: the path and the number in the image of that"
   in  u32 pid
   in  u32 number
   out string path[240]
+  out u32 inode
   fail E_NOT_FOUND, E_NO_ENTRY, E_ACCESS, E_NOT_SUPPORTED
 
 op directory 101 "STARTUP_DIRECTORY, STARTUP_TOP or STARTUP_ROOT of such a process, if it has one"

@@ -30,6 +30,12 @@ struct known_path {
     uint32_t marks[KNOWN_MARKS_MAX];
 };
 
+/* What a program keeps for a file that it reads without a handle. The process server reads it for /proc. */
+struct known_file {
+    char path[KNOWN_PATH_BYTES + 1];
+    struct known_path entry;
+};
+
 struct known_bucket {
     struct known_path paths[KNOWN_BUCKET_PATHS]; /* the newest first */
 };

@@ -62,7 +62,8 @@ def test_proc_shows_a_file_that_a_program_reads_from_its_image_by_itself(cluster
     holder = "import os, time; os.dup2(os.open(os.__file__, 0), 9); f = open(os.__file__); "
     holder += "print(os.getpid(), f.fileno(), flush=True); time.sleep(999)"
     script = (f"coproc python3 -c {shlex.quote(holder)}; read pid n <&${{COPROC[0]}}; p=/proc/$pid/fd; "
-              "basename $(readlink -v $p/$n); md5sum $p/$n $p/9 | uniq -w 32 | wc -l; kill $pid")
+              "basename $(readlink -v $p/$n); md5sum $p/$n $p/9 | uniq -w 32 | wc -l; "
+              "f=$(readlink $p/9); echo new >$f.new; mv $f.new $f; grep -sx new $p/$n; kill $pid")
     done = cluster.exec(1, f"image run {image_of(cluster, PYTHON)} bash -c {shlex.quote(script)}", HANG_S)
     assert done.text.split() == ["os.py", "1"], done.text
 

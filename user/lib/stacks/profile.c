@@ -88,8 +88,9 @@ void stack_profile_print(const struct stack_groups *all, FILE *to)
             (double)p.us / US_PER_S);
     for (size_t i = 0; i < p.count && i < ROWS_MAX; i++) {
         const struct function *f = p.functions[i];
-        fprintf(to, "%5.1f%%  %5.1f%%  %s%s%s\n", percent(f->self_us, p.us), percent(f->total_us, p.us),
-                *f->name ? f->name : "??", *f->object ? " in " : "", f->object);
+        const char *name = *f->name ? f->name : "??";
+        fprintf(to, "%5.1f%%  %5.1f%%  %s%s%s\n", percent(f->self_us, p.us), percent(f->total_us, p.us), name,
+                *f->object ? " in " : "", f->object);
     }
     if (p.count > ROWS_MAX)
         fprintf(to, "and %zu more, which --json and --folded show\n", p.count - ROWS_MAX);

@@ -8,6 +8,7 @@
  * - Neither allocator can reuse what the other has freed. So a heap that shrinks returns its empty pages, and the
  * shared heap returns its free pages when the threads' heaps grow.
  * - mimalloc maps 32 MiB at a time. Under RLIMIT_AS or RLIMIT_DATA, threads therefore use the shared heap. */
+#include <base/assert.h>
 #include <os/service.h>
 #include <sys/param.h>
 
@@ -61,6 +62,7 @@ static inline void leave(struct thread_heap *heap)
 
 void libc_thread_heaps_pause(void)
 {
+    ASSERT(!is_paused && !(own && own->is_inside));
     if (!heaps || (heaps == own && !own->next))
         return;
     is_paused = true;
@@ -102,6 +104,7 @@ static void settle(struct thread_heap *heap)
 
 static void open_heap(void)
 {
+    ASSERT(!own && !is_paused);
     if (!barrier_page && (barrier_page = libc_slot_map(PAGE_BYTES)))
         mimalloc_start();
     struct thread_heap *heap = barrier_page ? mi_malloc(sizeof *heap) : NULL;

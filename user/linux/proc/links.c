@@ -86,17 +86,22 @@ static int write_linked(FILE *to, pid_t pid, const struct linked_file *file)
 
 /* ---- descriptors ---- */
 
-/* The process has no handle for a file of its image that it reads by itself, so this opens the file anew. */
+/* The process has no handle for a file of its image that it reads by itself, so this opens the file anew. It fails
+ * if the path has another file by now. */
 __attribute__((noinline)) static err_t open_known(pid_t pid, int number, handle_t *file_out)
 {
     char path[sizeof "/proc/4294967295/root" + PROCESS_KNOWN_DESCRIPTOR_PATH_MAX];
+    struct stat status;
+    uint32_t inode;
     char *in_image = path + sprintf(path, "/proc/%u/root", (unsigned)pid);
-    if (process_known_descriptor(shoal_process_server(), DEADLINE_NEVER, (uint32_t)pid, (uint32_t)number, in_image))
+    if (process_known_descriptor(shoal_process_server(), DEADLINE_NEVER, (uint32_t)pid, (uint32_t)number, in_image,
+                                 &inode))
         return E_NO_ENTRY;
     const int fd = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
     if (fd < 0)
         return E_NO_ENTRY;
-    const err_t err = os_handle_dup(shoal_fd_handle(fd), RIGHTS_ALL, file_out);
+    const bool is_same = !fstat(fd, &status) && status.st_dev == FILE_DEVICE_IMAGE && (uint32_t)status.st_ino == inode;
+    const err_t err = is_same ? os_handle_dup(shoal_fd_handle(fd), RIGHTS_ALL, file_out) : E_NO_ENTRY;
     close(fd);
     return err;
 }

@@ -8,11 +8,6 @@
 
 #include "route.h"
 
-struct known_file {
-    char path[KNOWN_PATH_BYTES + 1]; /* the process server reads it */
-    struct known_path entry;
-};
-
 /* A new child has no grant, and often needs none before it calls exec. */
 void known_paths_forked(void);
 

@@ -103,7 +103,7 @@ err_t serve_descriptor(struct request *r, const struct process_descriptor_in *in
 err_t serve_known_descriptor(struct request *r, const struct process_known_descriptor_in *in,
                              struct process_known_descriptor_out *out)
 {
-    static char path[KNOWN_PATH_BYTES + 1];
+    static struct known_file file;
     const struct child *c;
     struct shown_files files;
     struct shown_descriptor d;
@@ -113,10 +113,11 @@ err_t serve_known_descriptor(struct request *r, const struct process_known_descr
     if (err)
         return err;
     if (!next_descriptor(c, &files, &number, &d) || number != in->number ||
-        !child_read(c, d.file, &known, sizeof known) || !known.path ||
-        !child_read(c, known.path, path, KNOWN_PATH_BYTES))
+        !child_read(c, d.file, &known, sizeof known) || !known.path || !child_read(c, known.path, &file, sizeof file))
         return E_NO_ENTRY;
-    *out = (struct process_known_descriptor_out){path, (uint32_t)strlen(path)};
+    *out = (struct process_known_descriptor_out){.path = file.path,
+                                                 .path_length = (uint32_t)strnlen(file.path, KNOWN_PATH_BYTES),
+                                                 .inode = (uint32_t)file.entry.attributes.inode};
     return E_OK;
 }
 
