@@ -52,11 +52,16 @@ $(LIBC)/shared_heap.o: user/libc/allocators/shared_heap.c $(LIBC)/newlib.stamp $
 MIMALLOC := $(THIRD)/mimalloc/src
 $(MIMALLOC).stamp:
 	@tools/build/fetch.sh mimalloc bookworm && touch $@
-lint-needs: $(MIMALLOC).stamp $(LIBC)/newlib.stamp
 
-# mimalloc's names are local, so that a program can have a copy of its own. It includes <sys/syscall.h> only for NUMA on Linux.
-$(LIBC)/mimalloc.o: user/libc/allocators/thread_heap.c $(MIMALLOC).stamp $(NEWLIB_STAMP) $(FLAGS) | $(IDL_STAMP)
-	@mkdir -p $(LIBC)/mimalloc/sys && touch $(LIBC)/mimalloc/sys/syscall.h
+# mimalloc includes this header only for NUMA on Linux.
+MIMALLOC_EMPTY_HEADER := $(LIBC)/mimalloc/sys/syscall.h
+$(MIMALLOC_EMPTY_HEADER):
+	@mkdir -p $(@D) && touch $@
+lint-needs: $(MIMALLOC).stamp $(MIMALLOC_EMPTY_HEADER) $(LIBC)/newlib.stamp
+
+# mimalloc's names are local, so that a program can have a copy of its own.
+$(LIBC)/mimalloc.o: user/libc/allocators/thread_heap.c $(MIMALLOC).stamp $(NEWLIB_STAMP) $(FLAGS) | $(IDL_STAMP) \
+  $(MIMALLOC_EMPTY_HEADER)
 	@$(COMPILE) $(USER_CFLAGS) $(WARN) $(LEAF_FLAGS) -iquote user/libc $(USER_INCLUDE_C) $(USER_INCLUDE_OS) \
 	  -isystem $(MIMALLOC)/src -isystem $(MIMALLOC)/include -isystem $(LIBC)/mimalloc -c $< -o $@
 $(LIBC)/thread_heap.o: $(LIBC)/mimalloc.o
