@@ -123,9 +123,8 @@ int main(int argc, char **argv)
     mover.has_frozen_execs = strchr(argv[7], 'x');
     mover.is_exact = strchr(argv[7], 'e');
     mover.has_reached_outside = strchr(argv[7], 'w');
-    mover.has_level_6 = strchr(argv[7], '6');
-    mover.has_level_7 = strchr(argv[7], '7');
-    mover.version = strchr(argv[7], '2') ? CHECKPOINT_VERSION : 1;
+    mover.level = (uint32_t)strtoul(argv[7] + strcspn(argv[7], "0123456789"), NULL, 10);
+    mover.version = mover.level >= LEVEL_RECOVERY ? CHECKPOINT_VERSION : 1;
     if (strchr(argv[7], 'a'))
         mover.undo = SCHED_UNDO_ALWAYS;
     if (strchr(argv[7], 'n'))

@@ -4,6 +4,7 @@
 #pragma once
 
 #include <base/hash_table.h>
+#include <base/levels.h>
 #include <jobs/checkpoint.h>
 #include <os/capture.h>
 #include <os/log.h>
@@ -26,7 +27,7 @@ struct mover {
     const char *scratch;
     bool journaled, stays_frozen, force, is_exact;
     bool has_frozen_execs;         /* commands of `job exec`, which share its layer */
-    bool has_level_6, has_level_7; /* every node knows the records of that format level */
+    uint32_t level; /* the cluster's format level: every node knows its records */
     bool has_files;                /* of a new checkpoint, which a failure removes */
     bool has_given_journal;        /* to the task, so that one stays */
     handle_t authority, control;

@@ -52,7 +52,7 @@ static void save_pipe(const struct object *o, const struct saved_file *file)
         save_all(o, SAVED_BYTES, RECORD_BYTES, ID_PIPE + file->pipe);
     struct answer packets;
     const bool has_packets = !found && server_save(o->copy, (enum saved_kind)SAVED_PACKETS, mover.task, 0, &packets);
-    if (!mover.has_level_7 && (has_packets || file->flags & OPEN_DIRECT))
+    if (mover.level < LEVEL_LINUX_STATE && (has_packets || file->flags & OPEN_DIRECT))
         refuse("has a packet pipe, which needs format level 7");
     if (has_packets)
         image_add(RECORD_PACKETS, ID_PIPE + file->pipe, packets.record, packets.bytes);
@@ -69,7 +69,7 @@ static void save_proxy(const struct object *o, handle_t asked, uint64_t socket)
 
 static void save_queue(const struct object *o)
 {
-    if (!mover.has_level_6)
+    if (mover.level < LEVEL_SAVED_WATCHES)
         refuse("uses inotify, which a checkpoint holds only from format level 6 on");
     save_all(o, (enum saved_kind)SAVED_QUEUE_WATCH, RECORD_QUEUE_WATCH, o->id);
     save_all(o, (enum saved_kind)SAVED_QUEUE, RECORD_BYTES, o->id);
@@ -149,7 +149,7 @@ static void save_xattrs(const struct saved_node *node, handle_t file)
     uint32_t bytes;
     must(file_xattr(file, DEADLINE_NEVER, XATTR_ACTION_SAVE, "", 0, set, sizeof set, &bytes),
          "read a file of the task");
-    if (bytes && !mover.has_level_6)
+    if (bytes && mover.level < LEVEL_XATTRS)
         refuse("has a file with extended attributes, %.80s, which needs format level 6", node->path);
     if (bytes)
         image_add(RECORD_XATTRS, ID_NODE + node->id, set, bytes);
@@ -186,7 +186,7 @@ void nodes_save(bool with_records, bool with_contents)
         uint32_t length;
         if (!is_readable(&node->attributes))
             refuse("has a file of another user, %.80s, that its owner may not read", node->path);
-        if (!mover.has_level_7 && node->attributes.kind == FILE_REGULAR)
+        if (mover.level < LEVEL_LINUX_STATE && node->attributes.kind == FILE_REGULAR)
             omit_seals(node);
         if (mover.stream && !capture.final && !map_get(&saved, id, 0))
             check_spilled(node, &spilled_bytes);
@@ -246,7 +246,7 @@ static void save_socket(const struct object *o)
         do
             image_add(RECORD_MESSAGE, o->id, message.record, message.bytes);
         while (server_save(o->copy, SAVED_MESSAGE, number, message.next, &message));
-        if (mover.has_level_7 && server_save(o->copy, (enum saved_kind)SAVED_SENDER, number, 0, &message))
+        if (mover.level >= LEVEL_LINUX_STATE && server_save(o->copy, (enum saved_kind)SAVED_SENDER, number, 0, &message))
             image_add(RECORD_SENDER, o->id, message.record, message.bytes);
     }
 }

@@ -1,6 +1,7 @@
 /* Between the files of the library. */
 #pragma once
 
+#include <base/try.h>
 #include <base/assert.h>
 #include <vfs/vfs.h>
 
@@ -8,13 +9,6 @@
 #define SET_GROUP_ID  02000u
 #define STICKY        01000u
 #define GROUP_EXECUTE 010u
-
-#define TRY(call)                                                                                                      \
-    do {                                                                                                               \
-        const err_t tried = (call);                                                                                    \
-        if (tried)                                                                                                     \
-            return tried;                                                                                              \
-    } while (0)
 
 /* Whether `directory` and `name` are valid. */
 static inline bool vfs_has_name(const struct vfs_place *p)

@@ -1,6 +1,7 @@
 /* Byte strings: borrowed slices, shared buffers and growing arrays. Allocation never fails; see host_resize. */
 #pragma once
 
+#include <base/try.h>
 #include <abi/types.h>
 #include <base/assert.h>
 #include <base/compare.h>
@@ -8,13 +9,6 @@
 
 /* Packed structures are stored and sent as they are, little-endian. */
 #define PACKED __attribute__((packed))
-
-#define TRY(call)                                                                                                      \
-    do {                                                                                                               \
-        err_t failure = (call);                                                                                        \
-        if (failure)                                                                                                   \
-            return failure;                                                                                            \
-    } while (0)
 
 struct slice {
     const void *at;

@@ -16,9 +16,6 @@
 #define SCHED_GRACE_MS       5000u
 #define SCHED_HEALTH_WAIT_MS 60000u
 
-/* Settings of single ranks, verdicts, lists of partitions, deadlines and nice values. */
-#define LEVEL_RANK_SETTINGS LEVEL_KEPT_SPECS
-#define LEVEL_CONTAINERS    LEVEL_KEPT_SPECS /* volumes, ports, stop signals and the timing of health checks */
 #define SCHED_LEVEL_UNKNOWN UINT32_MAX       /* the format level of an item that this release does not know */
 
 /* The strings of a specification. Each is stored as its tag, its text and a zero byte. */

@@ -2,8 +2,6 @@
 #include "files/contents/patch.h"
 #include "quorum/broadcast.h"
 
-#define LEVEL_LOANS LEVEL_READ_LEASES
-
 static void take_state(struct loan *loan)
 {
     value_hold(loan->file->inode.value);
@@ -15,7 +13,7 @@ err_t loan_begin(struct file *file, struct loan *loan)
 {
     struct fs *fs = file->fs;
     ASSERT(file->mutex.held);
-    if (!fs_has_level(fs, LEVEL_LOANS))
+    if (!fs_has_level(fs, LEVEL_KEPT_STATES))
         return E_NOT_SUPPORTED;
     file_commit(file);
     *loan = (struct loan){.next = fs->files.loans, .file = file, .state.fs = fs};
@@ -203,12 +201,12 @@ err_t loans_broadcast(struct fs *fs, enum rpc_op op, struct slice items, struct 
         if (!node_set_has(&silent, node++))
             peer->awaited_until = 0;
     }
-    return is_awaited && fs_has_level(fs, LEVEL_LOANS) ? E_AGAIN : E_OK;
+    return is_awaited && fs_has_level(fs, LEVEL_KEPT_STATES) ? E_AGAIN : E_OK;
 }
 
 void loans_recall(struct fs *fs, struct slice recalls, struct array *lent)
 {
-    if (!recalls.bytes || !fs_has_level(fs, LEVEL_LOANS))
+    if (!recalls.bytes || !fs_has_level(fs, LEVEL_KEPT_STATES))
         return;
     if (loans_broadcast(fs, RPC_RECALL_LOANS, recalls, lent) != E_OK)
         array_add(lent, recalls);

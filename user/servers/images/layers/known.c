@@ -7,11 +7,11 @@
 #include <abi/mounts.h>
 #include <base/assert.h>
 #include <base/crc32c.h>
+#include <base/levels.h>
 #include <shoal/format_level.h>
 #include <string.h>
 
 #define MARKED_NAMES_MAX  32u /* in one directory */
-#define LEVEL_KNOWN_PATHS 8u  /* a task that moved to a node of an earlier release could not use its known files */
 
 static bool is_of_image(const struct entry *e)
 {

@@ -5,18 +5,12 @@
  * - A wait fails with E_INTERRUPTED within a second after the thread's caller has left. There is no other timeout. */
 #pragma once
 
+#include <base/try.h>
 #include <abi/types.h>
 #include <pthread.h>
 
 #define MILLISECOND 1000000ull
 #define SECOND      1000000000ull
-
-#define TRY(call)                                                                                                      \
-    do {                                                                                                               \
-        const err_t tried = (call);                                                                                    \
-        if (tried)                                                                                                     \
-            return tried;                                                                                              \
-    } while (0)
 
 /* For whom a thread works. */
 struct caller {

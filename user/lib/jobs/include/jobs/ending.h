@@ -13,8 +13,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#define LEVEL_JOB_REPORTS LEVEL_MIRRORED_DISKS /* these codes, and usage samples */
-
 #define ENDING_HAS_LIMIT 0x80000000u
 
 uint32_t ending_of_memory(uint64_t limit_bytes);

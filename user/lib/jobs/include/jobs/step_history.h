@@ -8,8 +8,6 @@
 #include <base/levels.h>
 #include <jobs/store.h>
 
-#define LEVEL_STEP_HISTORY LEVEL_KEPT_ATTEMPTS
-
 #define STEP_MAGIC 0x31505453u /* "STP1" */
 
 enum step_state {

@@ -130,9 +130,7 @@ int mover_run(const struct task *task, const char *action, uint64_t number, uint
     handle_t read_end = HANDLE_NONE, write_end = HANDLE_NONE;
     struct spawned mover;
     ASSERT(task->process.control && task->job->spec.undo < sizeof undo_options);
-    snprintf(all_options, sizeof all_options, "%s%c%c%s%s", options, undo_options[task->job->spec.undo],
-             format_level() >= LEVEL_RECOVERY ? '2' : '1', format_level() >= LEVEL_XATTRS ? "6" : "",
-             format_level() >= LEVEL_LINUX_STATE ? "7" : "");
+    snprintf(all_options, sizeof all_options, "%s%c%u", options, undo_options[task->job->spec.undo], format_level());
     for (size_t i = 0; i < sizeof values / sizeof *values; i++)
         snprintf(words[i], sizeof words[i], "%llu", (unsigned long long)values[i]);
     err_t err = names_pipe(node_names(), DEADLINE_NEVER, &read_end, &write_end);
