@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""make bench: the figures of Shoal, as a table and as JSON in build/bench.json. What each means: docs/reference/performance.md.
+"""make bench: the figures of Shoal, as a table and as JSON in build/bench.json. What each means: tools/shoalbench/RESULTS.md.
 
     bench.py [--only PART,...] [--cuts N] [--timers H/E,...] [--minutes N] [--runs N] [--out FILE]
 

@@ -5,7 +5,7 @@ from collections.abc import Callable
 from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parents[1]))
-from shoalbench import manual  # noqa: E402
+from shoalbench import manual, plots  # noqa: E402
 
 STRING = r'"((?:[^"\\]|\\.)*)"'
 VALUE_KINDS = {"NAME": "up to 31 letters, digits and `._-/`", "MACHINES": "list", "ADDRESS": "address", "IPV4": "address",
@@ -19,6 +19,7 @@ DESCRIBED_IN = {command: page for page, names in {
     "../operations/upgrade-and-backup.md": "upgrade backup", "hardware-tests.md": "hw", "../operations/time.md": "clock",
 }.items() for command in names.split()}
 BLOCK = re.compile(r"(<!-- generated: (\w+)([^\n]*) -->\n).*?(<!-- end -->)", re.S)  # a generator and its arguments
+PLOT = re.compile(r"\]\(([\w./]*\bplot-(\w+)\.svg)\)")  # a link to a plot, and the plot's name
 
 
 def table(head: list[str], rows: list[list[str]]) -> str:
@@ -115,14 +116,16 @@ def slurm_options(top: Path) -> str:
 
 GENERATORS: dict[str, Callable[..., str]] = {
     generate.__name__: generate for generate in (commands, keys, errors, reasons, linux_calls, slurm_options)}
-GENERATORS |= {"figures": manual.table, "highlights": manual.highlights}
+GENERATORS |= {"figures": manual.table, "highlights": manual.selection, "goals": manual.goals}
 
 
 def outdated(top: Path) -> dict[Path, str]:
-    """The pages whose generated blocks are out of date, with their new text."""
+    """The pages whose generated blocks are out of date, and the plots that are, with their new text."""
     pages = {page: BLOCK.sub(lambda block: block[1] + GENERATORS[block[2]](top, *block[3].split()) + block[4], page.read_text())
-             for page in (*top.glob("README.md"), *top.glob("docs/reference/*.md"))}
-    return {page: text for page, text in pages.items() if text != page.read_text()}
+             for pattern in ("README.md", "docs/*/*.md", "tools/shoalbench/RESULTS.md") for page in top.glob(pattern)}
+    drawn = {(page.parent / path).resolve(): plots.draw(top, name)
+             for page, text in pages.items() for path, name in PLOT.findall(text)}
+    return {file: text for file, text in (pages | drawn).items() if not file.exists() or text != file.read_text()}
 
 
 def prose(page: Path) -> str:

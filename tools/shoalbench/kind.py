@@ -1,4 +1,4 @@
-"""The kinds of figures, and the noise of each. docs/reference/benchmarks.md gives the evidence for the factors."""
+"""The kinds of figures, and the noise of each. README.md in this folder gives the evidence for the factors."""
 import enum
 
 

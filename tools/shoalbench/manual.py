@@ -1,19 +1,12 @@
-"""The tables of docs/reference/performance.md and the README. tools/check/reference.py puts them in place."""
+"""The tables of RESULTS.md, docs/reference/performance.md and the README. tools/check/reference.py puts them in place."""
 from pathlib import Path
 
-from . import figures
+from . import figures, highlights
 from .figures import Record
 from .row import COLUMNS
 
 MISSED = "**missed**"
 ALIGNMENTS = ("---", "---", "--:", "--:", "--:", "---", "---")
-HIGHLIGHTS = {
-    "peers/all": ["put, 1 client, µs", "put, 32 clients, per s", "get, 32 clients, per s",
-                  "etcd on Shoal: put, 32 clients, per s", "etcd on Shoal: get, 32 clients, per s",
-                  "Leader power cut to next put, µs", "TCP bulk, Mbit/s", "Pipe to another node, MB/s", "UDP round trip, µs"],
-    "linux/mpi": ["MPI ping-pong between two nodes, one way, ms"],
-    "linux/call": ["`getpid` in a Linux program, instructions"],
-}
 
 
 def markdown(rows: list[list[str]]) -> str:
@@ -33,9 +26,7 @@ def origins(records: dict[str, Record]) -> str:
     for origin in dict.fromkeys(record.origin for record in records.values()):
         parts = {name: record for name, record in records.items() if record.origin == origin}
         subject = "These figures" if parts == records else f"The figures of {', '.join(map(label, parts))}"
-        loads = [record.load for record in parts.values() if record.load is not None]
-        text += f"{subject} are from {origin}."
-        text += f" The host's load was at most {max(loads)} when a part began.\n" if loads else "\n"
+        text += f"{subject} are from {origin}.\n"
     return text
 
 
@@ -53,9 +44,11 @@ def table(top: Path, *wanted: str) -> str:
     return f"{markdown(rows)}\n{origins(records)}"
 
 
-def highlights(top: Path) -> str:
-    recorded = {(part, row.name): row for part, record in figures.read(top).items() for row in record.rows}
-    wanted = [(part, name) for part, names in HIGHLIGHTS.items() for name in names]
-    if absent := [key for key in wanted if key not in recorded]:
-        raise LookupError(f"{figures.FILE} lacks {absent}; update HIGHLIGHTS in {__file__}")
-    return markdown([["", *recorded[key].cells("", MISSED)] for key in wanted])
+def selection(top: Path, name: str) -> str:
+    return markdown([["", *row.cells("", MISSED)] for row in highlights.rows(figures.read(top), name)])
+
+
+def goals(top: Path) -> str:
+    judged = [row for record in figures.read(top).values() for row in record.rows
+              if row.target is not None and row.bounded() is not None]
+    return f"The recorded figures have {len(judged)} goals, and miss {sum(row.missed() for row in judged)} of them.\n"

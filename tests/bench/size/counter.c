@@ -1,5 +1,5 @@
 /* A QEMU plugin that counts a guest's instructions, and those for which something that the whole node shares is held.
- * docs/reference/performance.md has the method. It needs single-threaded TCG.
+ * tools/shoalbench/README.md has the method. It needs single-threaded TCG.
  *
  *   out=FILE          gets a line of JSON at each end mark (measure.h), with the counts since the last begin mark
  *   profile=on        adds to each line where the instructions ran

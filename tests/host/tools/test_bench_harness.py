@@ -5,10 +5,11 @@ import re
 import subprocess
 import sys
 from pathlib import Path
+from xml.etree import ElementTree
 
 import pytest
 
-from shoalbench import accept, figures, harness, manual, overview
+from shoalbench import accept, figures, harness, highlights, manual, overview, plots
 from shoalbench.kind import Kind
 from shoalbench.row import Row
 from shoalcluster import paths
@@ -233,7 +234,7 @@ def test_a_table_marks_misses_and_names_each_origin(top):
         "| `a` | fast | 1 |  |  | at most 1.03 | at most 2 |", "|  | lost | 0 |  |  | the goal | at most 0 |",
         "| `b` | slow | 3,000 | 1,000 | 3 | at most 3,190 | ratio at most 1.5, **missed** |", "",
         "The figures of `a` are from an earlier run.",
-        "The figures of `b` are from this run. The host's load was at most 0.5 when a part began."]
+        "The figures of `b` are from this run."]
 
 
 def test_the_check_finds_a_table_that_differs_from_the_figures(top):
@@ -247,10 +248,46 @@ def test_the_check_finds_a_table_that_differs_from_the_figures(top):
     assert b"README.md: out of date" in check().stdout
 
 
-def test_the_manual_shows_each_recorded_part_once():
+def test_the_results_show_each_recorded_part_once():
     records = figures.read(TOP)
-    blocks = re.findall(r"generated: figures (.*) -->", (TOP / "docs/reference/performance.md").read_text())
+    blocks = re.findall(r"generated: figures (.*) -->", (TOP / "tools/shoalbench/RESULTS.md").read_text())
     assert sorted(name for block in blocks for name in manual.select(records, block.split())) == sorted(records)
+
+
+def test_each_row_of_the_readme_has_a_comparison():
+    assert all(row.ratio() for row in highlights.rows(figures.read(TOP), "readme"))
+
+
+def test_a_highlight_that_is_no_longer_recorded_is_named():
+    with pytest.raises(LookupError, match="'slow' in suite/a"):
+        highlights.find({"suite/a": EARLIER._replace(rows=[MET])}, "suite/a", "slow")
+
+
+def test_a_shorter_time_and_a_higher_rate_both_count_as_faster():
+    assert [plots.speedup(row) for row in (Row("time", 1, linux=4), Row("rate", 8, "at least", linux=2))] == [4, 4]
+
+
+def test_bars_lie_on_a_logarithmic_axis_from_one():
+    drawn = ElementTree.fromstring(plots.bar_plot("A & B", "", [plots.Bar("<a>", 4, True), plots.Bar("b", 0.5, False)]))
+    _, *bars = drawn.findall("{*}rect")
+    third = (plots.RIGHT - plots.LEFT) // 3
+    assert [(int(bar.get("x")) - plots.LEFT, int(bar.get("width")), bar.get("class")) for bar in bars] == [
+        (third, 2 * third, "first"), (0, third, "second")]
+
+
+def test_the_check_finds_a_plot_that_is_missing_or_differs_from_the_figures(top):
+    def check():
+        return subprocess.run([sys.executable, TOP / "tools/check/check.py", "--top", top, "docs"], capture_output=True).stdout
+
+    records = figures.read(TOP)
+    figures.store(top / figures.FILE, records)
+    (top / "README.md").write_text("![Cores](plot-cores.svg)\n")
+    assert b"plot-cores.svg: out of date" in check()
+    (top / "plot-cores.svg").write_text(plots.draw(top, "cores"))
+    assert b"check docs: ok" in check()
+    calls = records["size/calls"]
+    figures.update(top, "size/calls", calls._replace(rows=[row._replace(value=3) for row in calls.rows]))
+    assert b"plot-cores.svg: out of date" in check()
 
 
 def test_the_overview_takes_the_put_of_one_client_on_the_leader():

@@ -1,1 +1,1 @@
-"""make bench-size. docs/reference/performance.md describes the method."""
+"""make bench-size. tools/shoalbench/README.md describes the method."""
