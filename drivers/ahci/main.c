@@ -1,6 +1,7 @@
 /* SATA disks on an AHCI controller. */
 #include "sata_disk.h"
 
+#include <base/try.h>
 #include <driver/power.h>
 #include <os/log.h>
 
@@ -119,7 +120,8 @@ static void find_disks(void)
         err_t err = port_start(port, self);
         if (err == E_OK)
             err = sata_identify(disk, usable_tags());
-        disk_count += err != E_NOT_FOUND && err != E_NOT_SUPPORTED;
+        if (err != E_NOT_FOUND && err != E_NOT_SUPPORTED)
+            disk_count++;
         if (err == E_OK || err == E_NOT_FOUND)
             continue;
         os_log_warning("%s: the disk on port %u is not used: %s", self->name, port->number, os_error_text(err));
@@ -143,17 +145,17 @@ const char driver_name[] = "ahci";
 err_t driver_main(struct driver *driver)
 {
     self = driver;
-    err_t err = registers_map(driver, ABAR, &regs);
-    if (err != E_OK)
-        return err;
+    TRY(registers_map(driver, ABAR, &regs));
     take_from_firmware();
     stop_ports();
-    err = driver_enable(driver);
+    err_t err = driver_enable(driver);
     if (err == E_OK)
         find_disks();
     if (err == E_OK && disk_count > 0)
         err = start_interrupts();
     if (err == E_OK && disk_count > 0)
         err = driver_power_watch(driver, STANDBY_MS);
-    return err == E_OK ? block_run_units(driver, units, disk_count) : err;
+    if (err != E_OK)
+        return err;
+    return block_run_units(driver, units, disk_count);
 }

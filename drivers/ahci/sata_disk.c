@@ -31,7 +31,8 @@ static void start_waiting(struct sata_disk *disk)
             return;
         const uint32_t tag = queues ? (uint32_t)__builtin_ctz(free_tags) : 0;
         disk->slots[tag] = slot;
-        disk->unqueued -= disk->unqueued > 0;
+        if (disk->unqueued > 0)
+            disk->unqueued--;
         if (queues)
             port_queue(port, tag, &commands[slot]);
         else

@@ -122,7 +122,9 @@ static err_t read_log(uint32_t slot, const struct address *address, uint64_t pag
 {
     uint8_t cdb[SCSI_CDB_BYTES] = {LOG_SENSE, 0, (uint8_t)(LOG_CUMULATIVE | page)};
     put_big_endian(cdb + 7, 2, DISK_PAGE_BYTES);
-    return page <= DISK_PAGE_SCSI_LAST ? send(slot, address, cdb, data, DISK_PAGE_BYTES) : E_NOT_SUPPORTED;
+    if (page > DISK_PAGE_SCSI_LAST)
+        return E_NOT_SUPPORTED;
+    return send(slot, address, cdb, data, DISK_PAGE_BYTES);
 }
 
 static err_t submit(void *context, uint32_t slot, enum block_kind kind, uint64_t sector, uint64_t data, uint32_t bytes)

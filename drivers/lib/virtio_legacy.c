@@ -1,6 +1,7 @@
 /* Legacy virtio: I/O ports, 32 feature bits, and rings whose size the device dictates. */
 #include "virtio_legacy.h"
 
+#include <base/try.h>
 #include <os/syscall.h>
 #include <string.h>
 
@@ -23,11 +24,11 @@ err_t legacy_open(struct virtio *v, uint64_t wanted, uint64_t needed)
         return E_NOT_SUPPORTED;
     v->legacy = true;
     legacy_write(v, LEGACY_STATUS, 1, 0);
-    err_t err = legacy_read(v, LEGACY_STATUS, 1) == 0 ? driver_enable(v->driver) : E_IO;
-    if (err == E_OK && !v->driver->irqs[0])
-        err = driver_irq(v->driver, 0); /* now, because enabling MSI-X moves the configuration */
-    if (err != E_OK)
-        return err;
+    if (legacy_read(v, LEGACY_STATUS, 1) != 0)
+        return E_IO;
+    TRY(driver_enable(v->driver));
+    if (!v->driver->irqs[0])
+        TRY(driver_irq(v->driver, 0)); /* now, because enabling MSI-X moves the configuration */
     v->legacy_config = driver_uses_msix(v->driver) ? HEADER_MSIX_BYTES : HEADER_BYTES;
     legacy_write(v, LEGACY_STATUS, 1, STATUS_ACKNOWLEDGE);
     legacy_write(v, LEGACY_STATUS, 1, STATUS_ACKNOWLEDGE | STATUS_DRIVER);

@@ -220,7 +220,9 @@ static err_t reset(void)
     if ((reg_read(&regs, CC) & CC_ENABLE) && !(reg_read(&regs, CSTS) & CSTS_FATAL))
         wait_ready(CSTS_READY); /* disabling a controller that is still starting is undefined */
     reg_write(&regs, CC, 0);
-    return wait_ready(0) ? driver_enable(self) : E_TIMED_OUT;
+    if (!wait_ready(0))
+        return E_TIMED_OUT;
+    return driver_enable(self);
 }
 
 static err_t start_queues(void)
@@ -307,5 +309,7 @@ err_t driver_main(struct driver *driver)
         err = find_namespaces();
     if (err == E_OK)
         err = driver_power_watch(driver, shutdown_ms);
-    return err == E_OK ? block_run_units(driver, units, unit_count) : err;
+    if (err != E_OK)
+        return err;
+    return block_run_units(driver, units, unit_count);
 }

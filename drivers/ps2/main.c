@@ -57,8 +57,10 @@ static void decode(uint8_t code)
 
 static void interrupt(uint64_t bits)
 {
-    uint8_t status;
-    for (uint32_t n = 0; n < BYTES_AT_ONCE && ((status = port_read(STATUS)) & STATUS_OUTPUT); n++) {
+    for (uint32_t n = 0; n < BYTES_AT_ONCE; n++) {
+        const uint8_t status = port_read(STATUS);
+        if (!(status & STATUS_OUTPUT))
+            break;
         uint8_t code = port_read(DATA);
         if (!(status & STATUS_MOUSE))
             decode(code);

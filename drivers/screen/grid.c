@@ -35,7 +35,8 @@ static void print(struct grid *g, uint8_t character)
         line_feed(g, 0);
     g->cells[g->row][g->column] = character | (g->inverse ? CELL_INVERSE : 0);
     g->wrap_pending = g->column == GRID_COLUMNS - 1;
-    g->column += !g->wrap_pending;
+    if (!g->wrap_pending)
+        g->column++;
 }
 
 /* Mode 0: from the cursor on. 1: up to the cursor. 2: all. */

@@ -68,7 +68,10 @@ static void collect(void)
     void *cookie;
     uint32_t length;
     err_t err;
-    while ((err = virtqueue_take(&virtio.queues[REQUESTS], &cookie, &length)) == E_OK) {
+    for (;;) {
+        err = virtqueue_take(&virtio.queues[REQUESTS], &cookie, &length);
+        if (err != E_OK)
+            break;
         const struct scsi_response *r = cookie;
         const struct scsi_result result = {delivery_of(r->response), r->response, r->status, r->residual != 0,
                                            r->sense};
@@ -101,5 +104,7 @@ err_t driver_main(struct driver *driver)
     adapter.transfer_bytes = (uint64_t)max_sectors * BLOCK_SECTOR_BYTES;
     adapter.targets = max_target + 1u;
     adapter.slots = virtio.queues[REQUESTS].free_count / REQUEST_PIECES;
-    return adapter.slots ? scsi_run(driver, &adapter) : E_NOT_SUPPORTED;
+    if (!adapter.slots)
+        return E_NOT_SUPPORTED;
+    return scsi_run(driver, &adapter);
 }

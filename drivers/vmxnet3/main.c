@@ -159,7 +159,9 @@ static err_t make_rings(void)
         return err;
     dma = memory.at;
     err = frame_buffers_fit(&rx_buffers, self, RX_ENTRIES, NETDEV_MTU_DEFAULT);
-    return err == E_OK ? frame_buffers_fit(&tx_buffers, self, TX_ENTRIES, NETDEV_MTU_DEFAULT) : err;
+    if (err != E_OK)
+        return err;
+    return frame_buffers_fit(&tx_buffers, self, TX_ENTRIES, NETDEV_MTU_DEFAULT);
 }
 
 static err_t activate(uint32_t mtu)

@@ -30,8 +30,10 @@ static bool find_in_smbios(void)
     static const uint8_t spacings[] = {1, 4, 16, 0};
     static uint8_t table[65536];
     const uint32_t bytes = board_smbios(table, sizeof table);
-    const uint8_t *s;
-    for (uint32_t n = 0; (s = smbios_find(table, bytes, TYPE_IPMI, n)) != NULL; n++) {
+    for (uint32_t n = 0;; n++) {
+        const uint8_t *s = smbios_find(table, bytes, TYPE_IPMI, n);
+        if (s == NULL)
+            break;
         if (s[SMBIOS_LENGTH] < MODIFIER || s[INTERFACE] != INTERFACE_KCS)
             continue;
         /* Bit 0 of the address marks a port, and its real value is in the modifier. Early tables name only ports. */

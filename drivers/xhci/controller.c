@@ -202,7 +202,9 @@ static err_t reset(void)
     if (!reg_wait(&operational, USBCMD, CMD_RESET, 0, WAIT_MS) ||
         !reg_wait(&operational, USBSTS, STS_NOT_READY, 0, WAIT_MS))
         return E_TIMED_OUT;
-    return reg_read(&operational, PAGESIZE) & 1 ? driver_enable(self) : E_NOT_SUPPORTED;
+    if (!(reg_read(&operational, PAGESIZE) & 1))
+        return E_NOT_SUPPORTED;
+    return driver_enable(self);
 }
 
 static err_t give_memory(void)

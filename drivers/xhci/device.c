@@ -106,7 +106,8 @@ static bool find_function(struct usb_device *d, struct function *f)
     static const uint8_t boot_keyboard[] = {3, 1, 1}; /* class, subclass, protocol */
     const uint8_t *at = usb_request(d, GET_DESCRIPTOR, CONFIGURATION << 8, 0, 9);
     uint16_t bytes = at ? (uint16_t)(at[2] | at[3] << 8) : 0;
-    bytes = bytes < ANSWER_BYTES ? bytes : ANSWER_BYTES;
+    if (bytes >= ANSWER_BYTES)
+        bytes = ANSWER_BYTES;
     if (bytes < 9 || !usb_request(d, GET_DESCRIPTOR, CONFIGURATION << 8, 0, bytes))
         return false;
     bool wanted = false;

@@ -61,7 +61,8 @@ static void reconnect(struct usb_device *hub, uint32_t port)
     for (struct usb_device *d = usb_devices; d <= usb_devices + SLOTS_MAX; d++)
         if (d->slot && d->hub == hub && d->port == port)
             usb_detach(d);
-    if (hub ? !(hub_port_status(hub, port) & CONNECTED) : !root_port_connected(port))
+    const bool is_unplugged = hub ? !(hub_port_status(hub, port) & CONNECTED) : !root_port_connected(port);
+    if (is_unplugged)
         return;
     driver_sleep_us(DEBOUNCE_US);
     enum usb_speed speed = hub ? hub_port_reset(hub, port) : root_port_reset(port);

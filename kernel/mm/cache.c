@@ -119,7 +119,8 @@ static uint32_t old_age(void)
  * If no page is old, as when nothing has been supplied for long, this hand does the aging. */
 static void evict_next_leaf(uint32_t patience)
 {
-    const uint32_t old = old_age(), least_age = ((old + !old) * patience + SPARED_LEAVES - 1) / SPARED_LEAVES;
+    const uint32_t old = old_age(), patient_age = old ? old : 1;
+    const uint32_t least_age = (patient_age * patience + SPARED_LEAVES - 1) / SPARED_LEAVES;
     if (review_next_leaf(&evicting, !old))
         cache_evict_leaf(cache_at(&evicting), evicting.index, evicting.end, least_age);
 }
@@ -127,8 +128,12 @@ static void evict_next_leaf(uint32_t patience)
 bool caches_shrink(void)
 {
     const uint64_t before = cached_pages; /* one of them may be frame_in_copy */
-    for (uint32_t patience = SPARED_LEAVES; cached_pages == before && before > 1; patience -= patience > 0)
+    uint32_t patience = SPARED_LEAVES;
+    while (cached_pages == before && before > 1) {
         evict_next_leaf(patience);
+        if (patience)
+            patience--;
+    }
     return cached_pages < before;
 }
 

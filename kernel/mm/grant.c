@@ -37,10 +37,15 @@ err_t grant_copy(struct memory_copy *copy)
     if (!t->granted)
         return E_BAD_HANDLE;
     const uint64_t size = t->granted->pages * PAGE_BYTES;
-    err_t err = copy->offset > size || copy->bytes > size - copy->offset ? E_RANGE : memory_copy_step(t->granted, copy);
+    err_t err = E_RANGE;
+    if (copy->offset <= size && copy->bytes <= size - copy->offset)
+        err = memory_copy_step(t->granted, copy);
     while (err == E_OK && copy->done < copy->bytes) {
         sched_breathe();
-        err = t->granted && !(t->pending & THREAD_DYING) ? memory_copy_step(t->granted, copy) : E_GONE;
+        if (t->granted && !(t->pending & THREAD_DYING))
+            err = memory_copy_step(t->granted, copy);
+        else
+            err = E_GONE;
     }
     grant_end(t);
     return err;

@@ -38,7 +38,11 @@ static err_t copy_user_piece(struct memory *m, uint64_t offset, uint64_t user, u
         return m->object.dead ? E_GONE : E_NO_MEMORY;
     void *page = phys_to_virt(frame + offset % PAGE_BYTES);
     frame_in_copy = frame; /* a fault on the other side allocates */
-    const err_t err = to_user ? copy_to_user(user, page, n) : copy_from_user(page, user, n);
+    err_t err;
+    if (to_user)
+        err = copy_to_user(user, page, n);
+    else
+        err = copy_from_user(page, user, n);
     frame_in_copy = PAGE_NONE;
     return err;
 }

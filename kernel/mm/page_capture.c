@@ -1,5 +1,6 @@
 /* Reading and writing the pages of another process, for checkpoints. A private page that has been read is made
  * read-only and marked PAGE_SAVED. Whatever maps it anew, such as the next store, removes the mark. */
+#include <base/try.h>
 #include <kernel/capture.h>
 #include <kernel/mm.h>
 
@@ -75,7 +76,8 @@ err_t vm_capture_pages(struct process *p, struct page_batch *b)
         list_gap(&c, b->next);
     if (c.count)
         arch_aspace_flush(&p->aspace, start, b->next - start);
-    b->next = b->next == USER_END ? b->end : b->next;
+    if (b->next == USER_END)
+        b->next = b->end;
     return copy_out(&c);
 }
 
@@ -99,8 +101,8 @@ err_t vm_restore_page(struct process *p, uint64_t address, uint64_t from)
     struct region *r = vm_region(p, address);
     if (!r || !r->private || p->started || p->ending || address % PAGE_BYTES)
         return E_INVALID;
-    err_t err = entry_fill(r, address, true);
-    return err ? err : copy_from_user(phys_to_virt(arch_aspace_lookup(&p->aspace, address).phys), from, PAGE_BYTES);
+    TRY(entry_fill(r, address, true));
+    return copy_from_user(phys_to_virt(arch_aspace_lookup(&p->aspace, address).phys), from, PAGE_BYTES);
 }
 
 /* All its entries are then PAGE_OWN, and as a region for reading and writing has them. */

@@ -226,7 +226,9 @@ err_t entry_fill(struct region *r, uint64_t page, bool write)
         return E_OK;
     uint32_t kind = e.flags & PAGE_PRIVATE;
     const bool is_lent = !kind && find_lent(r, page, &e.phys);
-    err_t err = e.flags ? E_OK : make_tables(p, page);
+    err_t err = E_OK;
+    if (!e.flags)
+        err = make_tables(p, page);
     if (err == E_OK && !kind && !is_lent)
         err = find_view(r, page, write && !r->private, &e.phys);
     if (err == E_OK && (write || is_lent) && r->private && kind != PAGE_OWN) {
@@ -271,7 +273,8 @@ err_t entry_touch(struct region *r, uint64_t page, bool write)
     struct process *p = r->process;
     pages_preferred_nodes = nodes_for(r, page);
     const err_t err = entry_fill(r, page, write);
-    p->gather_credit += err == E_OK && write;
+    if (err == E_OK && write)
+        p->gather_credit++;
     const bool gathers = err == E_OK && write && p->gather_credit >= GATHER_FAULTS && is_ripe(r, page);
     const uint64_t phys = gathers ? page_alloc_huge() : PAGE_NONE;
     pages_preferred_nodes = 0;
@@ -428,7 +431,9 @@ err_t vm_user_fault(uint64_t address, bool write, bool exec)
     if (kernel_is_shared() && fill_as_sharer(p, page, write, exec))
         return E_OK;
     kernel_upgrade();
-    const err_t err = write && page % HUGE_BYTES == 0 && fill_ahead(p, page) ? E_OK : vm_fault(address, write, exec);
+    err_t err = E_OK;
+    if (!write || page % HUGE_BYTES != 0 || !fill_ahead(p, page))
+        err = vm_fault(address, write, exec);
     if (err != E_OK)
         return err == E_RANGE && pager_await() ? E_OK : err;
     faults_count(p, 1, 0);
@@ -493,7 +498,9 @@ static bool visit_move(struct page_entry *e, void *context)
     struct walk *w = context;
     struct process *p = w->to->process;
     const uint64_t to = e->address + w->distance;
-    if (e->flags & PAGE_HUGE ? !arch_aspace_block_is(&p->aspace, to, 0) : arch_aspace_lookup(&p->aspace, to).flags)
+    const bool is_occupied =
+        e->flags & PAGE_HUGE ? !arch_aspace_block_is(&p->aspace, to, 0) : arch_aspace_lookup(&p->aspace, to).flags;
+    if (is_occupied)
         entries_release_all(p, to, to + pages_of(e) * PAGE_BYTES);
     if (!visit_prepare_move(e, w))
         return false;
@@ -523,7 +530,8 @@ static bool visit_inherit(struct page_entry *e, void *context)
     struct page_entry given = {e->address, e->phys, PAGE_COW | (e->flags & PAGE_HUGE)};
     if (w->to->borrowed && (arch_aspace_lookup(&child->aspace, e->address).flags & PAGE_PRIVATE))
         return true;
-    if ((w->err = make_tables(child, e->address)) != E_OK)
+    w->err = make_tables(child, e->address);
+    if (w->err != E_OK)
         return false;
     if (child->cow_payer && (e->flags & PAGE_HUGE ? huge_share(e->phys) : page_share(e->phys))) {
         if (e->flags & PAGE_OWN)

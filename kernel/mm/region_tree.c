@@ -91,11 +91,12 @@ void region_insert(struct region *r)
     struct process *p = r->process;
     struct region **path[HEIGHT_MAX], **link = &p->region_tree, *next = NULL;
     size_t depth = 0;
-    for (struct region *top; (top = *link); link = &top->child[r->start > top->start]) {
+    for (struct region *top = *link; top; top = *link) {
         ASSERT(depth < HEIGHT_MAX);
         path[depth++] = link;
         if (r->start < top->start)
             next = top;
+        link = &top->child[r->start > top->start];
     }
     list_insert_before(next ? &next->node : &p->regions, &r->node);
     measure_room(r, r->node.prev);
@@ -130,8 +131,10 @@ static const struct region *lowest_with_room(const struct region *r, uint64_t fi
         if (r->start <= first + bytes)
             continue;
         const struct region *lower = lowest_with_room(r->child[0], first, bytes);
-        if (lower || r->room > bytes)
-            return lower ? lower : r;
+        if (lower)
+            return lower;
+        if (r->room > bytes)
+            return r;
     }
     return NULL;
 }

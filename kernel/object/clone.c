@@ -4,6 +4,7 @@
  * It breathes. The caller's other threads are frozen meanwhile, so that the copy shows one moment, and nobody can get
  * at the copy. Calls that are in flight can still change regions and handles, and either process can be killed. */
 #include <abi/page_policy.h>
+#include <base/try.h>
 #include <kernel/process.h>
 #include <kernel/sched.h>
 
@@ -52,7 +53,9 @@ static err_t notification_for(const struct clone *c, struct notification *n, str
     struct notification *copy = n->context;
     if (n->handler || !is_own(c, &n->object))
         return E_OK;
-    err_t err = copy ? E_OK : notification_create(c->to->object.budget, &copy);
+    err_t err = E_OK;
+    if (!copy)
+        err = notification_create(c->to->object.budget, &copy);
     if (err == E_OK) {
         if (!n->context)
             object_get(&n->object);
@@ -139,8 +142,10 @@ static bool is_lent(const struct clone *c, const struct region *r)
 static err_t copy_regions(const struct clone *c)
 {
     err_t err = E_OK;
-    const struct region *r;
-    for (uint64_t at = 0; err == E_OK && (r = region_above(c->from, at));) {
+    for (uint64_t at = 0; err == E_OK;) {
+        const struct region *r = region_above(c->from, at);
+        if (!r)
+            break;
         struct region like = *r;
         if (like.start < at) { /* it has been joined with one that is copied already */
             like.offset += at - like.start;
@@ -164,9 +169,8 @@ static err_t copy_handle(const struct clone *c, uint32_t index)
 {
     const struct handle_entry from = *handle_slot(&c->from->handles, index);
     struct object *o = NULL;
-    err_t err = from.object ? object_for(c, from.object, &o) : E_OK;
-    if (err != E_OK)
-        return err;
+    if (from.object)
+        TRY(object_for(c, from.object, &o));
     struct handle_table *table = &c->to->handles;
     struct handle_entry *to = handle_slot(table, index);
     to->generation = from.generation;
@@ -187,9 +191,11 @@ static err_t copy_handles(const struct clone *c)
 {
     const uint32_t count = c->from->handles.capacity;
     err_t err = E_OK;
-    while (err == E_OK && c->to->handles.capacity < count)
-        if ((err = handle_reserve(c->to, c->to->handles.capacity + 1)) == E_OK)
+    while (err == E_OK && c->to->handles.capacity < count) {
+        err = handle_reserve(c->to, c->to->handles.capacity + 1);
+        if (err == E_OK)
             err = pace(c, HANDLE_CHUNK * HANDLE_EFFORT);
+    }
     c->to->handles.free = 0; /* the free list is rebuilt */
     for (uint32_t i = count; err == E_OK && i-- > 0;)
         err = copy_handle(c, i);
@@ -226,8 +232,12 @@ static void set_cloning(const struct clone *c, bool is_cloning)
 static err_t copy_contents(const struct clone *c)
 {
     err_t err = vm_settle(c->from);
-    while (err == E_OK && (err = pace(c, 0)) == E_OK && c->from->object.budget->cloning)
+    while (err == E_OK) {
+        err = pace(c, 0);
+        if (err != E_OK || !c->from->object.budget->cloning)
+            break;
         thread_pause(TURN_POLL_NS);
+    }
     if (err != E_OK)
         return err;
     set_cloning(c, true);

@@ -1,4 +1,5 @@
 /* The operations of abi/capture_ops.def that read a process. */
+#include <base/try.h>
 #include <kernel/capture.h>
 
 #include "control_local.h"
@@ -20,17 +21,19 @@ err_t control_REPLY_MARK(struct control *c)
     if (!call)
         return E_GONE;
     const struct task_mark *mark = call->thread ? &call->thread->process->object.budget->mark : NULL;
-    return mark && mark->task ? copy_to_user(c->a, mark, sizeof *mark) : E_NOT_FOUND;
+    if (!mark || !mark->task)
+        return E_NOT_FOUND;
+    return copy_to_user(c->a, mark, sizeof *mark);
 }
 
 err_t control_CAPTURE_MARK(struct control *c)
 {
     struct budget *top;
     struct task_mark mark;
-    err_t err = handle_object(c->self, c->a, OBJECT_BUDGET, RIGHT_MANAGE, &top);
-    if (err != E_OK || !c->c)
-        return err ? err : copy_to_user(c->b, &top->mark, sizeof mark);
-    err = copy_from_user(&mark, c->b, sizeof mark);
+    TRY(handle_object(c->self, c->a, OBJECT_BUDGET, RIGHT_MANAGE, &top));
+    if (!c->c)
+        return copy_to_user(c->b, &top->mark, sizeof mark);
+    err_t err = copy_from_user(&mark, c->b, sizeof mark);
     for (struct budget *b = top; b && err == E_OK; b = budget_subtree_next(top, b))
         b->mark = mark;
     return err;
@@ -87,9 +90,7 @@ static err_t nth_thread(const struct control *c, struct thread **out)
 err_t control_CAPTURE_THREAD(struct control *c)
 {
     struct thread *t;
-    err_t err = nth_thread(c, &t);
-    if (err != E_OK)
-        return err;
+    TRY(nth_thread(c, &t));
     struct captured_thread out = {.serial = t->object.serial,
                                   .budget = serial_of(t->object.budget),
                                   .host_ip = t->arch.host_ip,
@@ -108,15 +109,16 @@ err_t control_CAPTURE_THREAD(struct control *c)
                                   .has_vectors = t->arch.fpu != NULL};
     thread_registers_get(t, &out.registers);
     out.callee = out.position == THREAD_IS_CALLING ? t->call.endpoint->object.serial : 0;
-    err = c->d && out.has_vectors ? copy_to_user(c->d, t->arch.fpu, PAGE_BYTES) : E_OK;
-    return err ? err : copy_to_user(c->c, &out, sizeof out);
+    if (c->d && out.has_vectors)
+        TRY(copy_to_user(c->d, t->arch.fpu, PAGE_BYTES));
+    return copy_to_user(c->c, &out, sizeof out);
 }
 
 err_t control_CAPTURE_CPUS(struct control *c)
 {
     struct thread *t;
-    const err_t err = nth_thread(c, &t);
-    return err ? err : copy_to_user(c->c, &t->affinity, sizeof t->affinity);
+    TRY(nth_thread(c, &t));
+    return copy_to_user(c->c, &t->affinity, sizeof t->affinity);
 }
 
 err_t control_CAPTURE_REWIND(struct control *c)
@@ -132,10 +134,10 @@ err_t control_CAPTURE_SIGNAL(struct control *c)
 {
     struct process *p;
     struct captured_signal out;
-    err_t err = living_process(c, &p);
-    if (err)
-        return err;
-    return signal_queued(p, c->b, &out) ? copy_to_user(c->c, &out, sizeof out) : E_NOT_FOUND;
+    TRY(living_process(c, &p));
+    if (!signal_queued(p, c->b, &out))
+        return E_NOT_FOUND;
+    return copy_to_user(c->c, &out, sizeof out);
 }
 
 static bool find_watch(const struct object *subject, const struct list *watches, uint64_t *n,
@@ -155,15 +157,15 @@ err_t control_CAPTURE_WATCH(struct control *c)
 {
     struct process *p;
     struct captured_watch out;
-    err_t err = living_process(c, &p);
-    if (err != E_OK)
-        return err;
+    TRY(living_process(c, &p));
     bool found = find_watch(&p->object, &p->watches, &c->b, &out);
     for (struct list *node = p->threads.next; !found && node != &p->threads; node = node->next) {
         const struct thread *t = container_of(node, struct thread, process_node);
         found = find_watch(&t->object, &t->watches, &c->b, &out);
     }
-    return found ? copy_to_user(c->c, &out, sizeof out) : E_NOT_FOUND;
+    if (!found)
+        return E_NOT_FOUND;
+    return copy_to_user(c->c, &out, sizeof out);
 }
 
 /* ---- handles and memory ---- */
@@ -172,7 +174,8 @@ static void describe_endpoint(const struct endpoint *e, const struct gate *gate,
 {
     out->traits |= (e->handler ? TRAIT_KERNEL : 0) | (e->handler && e->handler->fence ? TRAIT_LOCK : 0) |
                    (gate && gate->revoked ? TRAIT_DEAD : 0);
-    out->holders = gate ? gate->handles : out->holders;
+    if (gate)
+        out->holders = gate->handles;
     out->endpoint.badge = gate ? gate->badge : 0;
 }
 
@@ -221,9 +224,9 @@ err_t control_CAPTURE_HANDLE(struct control *c)
 {
     struct process *p;
     struct captured_handle out;
-    err_t err = living_process(c, &p);
-    if (err != E_OK || c->b >= p->handles.capacity)
-        return err ? err : E_NOT_FOUND;
+    TRY(living_process(c, &p));
+    if (c->b >= p->handles.capacity)
+        return E_NOT_FOUND;
     const struct handle_entry e = *handle_slot(&p->handles, (uint32_t)arch_index_masked(c->b, p->handles.capacity));
     __builtin_memset(&out, 0, sizeof out);
     out.number = (handle_t)e.generation << HANDLE_INDEX_BITS | (handle_t)c->b;
@@ -231,7 +234,7 @@ err_t control_CAPTURE_HANDLE(struct control *c)
         out.rights = e.rights;
         describe(e.object, e.gate, &out.object);
     }
-    err = copy_to_user(c->c, &out, sizeof out);
+    err_t err = copy_to_user(c->c, &out, sizeof out);
     if (err != E_OK || !c->d)
         return err;
     if (!e.object || e.object->type == OBJECT_REPLY)
@@ -247,8 +250,11 @@ err_t control_CAPTURE_REGION(struct control *c)
     struct captured_region out;
     err_t err = living_process(c, &p);
     const struct region *r = err == E_OK ? region_above(p, c->b) : NULL;
-    if (!r)
-        return err ? err : E_NOT_FOUND;
+    if (!r) {
+        if (err)
+            return err;
+        return E_NOT_FOUND;
+    }
     __builtin_memset(&out, 0, sizeof out);
     out.start = r->start;
     out.end = r->end;
@@ -259,8 +265,9 @@ err_t control_CAPTURE_REGION(struct control *c)
     if (r->memory)
         describe(&r->memory->object, NULL, &out.memory);
     err = copy_to_user(c->c, &out, sizeof out);
-    return err || !c->d || !r->memory ? err
-                                      : control_return_copy(c, &r->memory->object, NULL, object_rights(OBJECT_MEMORY));
+    if (err || !c->d || !r->memory)
+        return err;
+    return control_return_copy(c, &r->memory->object, NULL, object_rights(OBJECT_MEMORY));
 }
 
 /* The child of vfork must own its pages before they are listed. This breathes. */
@@ -279,18 +286,19 @@ err_t control_CAPTURE_PAGES(struct control *c)
     static struct page_batch batch; /* under the kernel lock, which is held while it is in use */
     struct handle_entry *e;
     settle(c);
-    err_t err = handle_decode(c->self, c->a, OBJECT_NONE, RIGHT_MANAGE, &e);
-    if (err != E_OK || (err = copy_from_user(&batch, c->b, offsetof(struct page_batch, entries))) != E_OK)
-        return err;
+    TRY(handle_decode(c->self, c->a, OBJECT_NONE, RIGHT_MANAGE, &e));
+    TRY(copy_from_user(&batch, c->b, offsetof(struct page_batch, entries)));
     batch.count = 0;
     if (batch.next % PAGE_BYTES || batch.end % PAGE_BYTES || batch.next >= batch.end || batch.next >= USER_END)
         return E_INVALID;
+    err_t err;
     if (e->object->type == OBJECT_PROCESS)
         err = vm_capture_pages(object_process(e->object), &batch);
     else if (e->object->type == OBJECT_MEMORY)
         err = memory_capture_pages(container_of(e->object, struct memory, object), &batch);
     else
         err = E_WRONG_TYPE;
-    return err ? err
-               : copy_to_user(c->b, &batch, offsetof(struct page_batch, entries) + batch.count * sizeof(uint64_t));
+    if (err)
+        return err;
+    return copy_to_user(c->b, &batch, offsetof(struct page_batch, entries) + batch.count * sizeof(uint64_t));
 }

@@ -1,6 +1,7 @@
 /* Reboot and power-off. Drivers that watch for it get notice, and the power goes when all are ready or the time is up.
  */
 #include <abi/setup.h>
+#include <base/try.h>
 #include <kernel/debug.h>
 #include <kernel/system.h>
 
@@ -49,9 +50,9 @@ err_t control_DEVICE_POWER_WATCH(struct control *c)
 {
     if (c->d > POWER_NOTICE_MAX_MS)
         return E_RANGE;
-    const err_t err = ending.limit.armed ? E_GONE : control_watch(c, &watches, false);
-    if (err != E_OK)
-        return err;
+    if (ending.limit.armed)
+        return E_GONE;
+    TRY(control_watch(c, &watches, false));
     container_of(watches.prev, struct watch, subject_node)->also = c->c;
     if (c->d > notice_ms)
         notice_ms = c->d;

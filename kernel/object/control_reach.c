@@ -3,6 +3,7 @@
  *   - The first call of each kind under a journal freezes the task, and is rewound. The witness is signalled.
  *   - While the task is held, its `reach` does not change, and other such calls are rewound too.
  *   - After the release the calls are repeated, and pass until the task has another journal. */
+#include <base/try.h>
 #include <kernel/capture.h>
 
 #include "control_local.h"
@@ -32,8 +33,10 @@ bool thread_may_reach(struct thread *t, enum reach_kind kind)
 err_t control_REPLY_REACH(struct control *c)
 {
     const struct call *call = reply_call(c->object);
-    if (!call || c->a >= REACH_KINDS)
-        return call ? E_INVALID : E_GONE;
+    if (!call)
+        return E_GONE;
+    if (c->a >= REACH_KINDS)
+        return E_INVALID;
     if (!call->thread || call->fault || call->thread->process->object.budget->mark.task == c->b)
         return E_OK;
     return thread_may_reach(call->thread, (enum reach_kind)c->a) ? E_OK : E_AGAIN;
@@ -55,9 +58,9 @@ err_t control_CAPTURE_WITNESS(struct control *c)
 err_t control_CAPTURE_REACH(struct control *c)
 {
     struct budget *top;
-    const err_t err = handle_object(c->self, c->a, OBJECT_BUDGET, RIGHT_MANAGE, &top);
-    if (err != E_OK || !(top->frozen & FREEZE_REACH))
-        return err ? err : E_NOT_FOUND;
+    TRY(handle_object(c->self, c->a, OBJECT_BUDGET, RIGHT_MANAGE, &top));
+    if (!(top->frozen & FREEZE_REACH))
+        return E_NOT_FOUND;
     if (c->b)
         return copy_to_user(c->b, &top->reach, sizeof top->reach);
     tree_freeze(top, FREEZE_REACH, false);

@@ -1,4 +1,5 @@
 /* The operations of abi/capture_ops.def that build a process. They work only before it starts. */
+#include <base/try.h>
 #include <kernel/capture.h>
 
 #include "control_local.h"
@@ -21,9 +22,8 @@ err_t control_RESTORE_PROCESS(struct control *c)
 {
     struct process *p;
     struct captured_process in;
-    err_t err = unstarted_process(c, c->a, &p);
-    if (err != E_OK || (err = copy_from_user(&in, c->b, sizeof in)) != E_OK)
-        return err;
+    TRY(unstarted_process(c, c->a, &p));
+    TRY(copy_from_user(&in, c->b, sizeof in));
     if (in.entry >= USER_END || in.nice > NICE_MAX || in.stop_signal >= SIGNAL_COUNT)
         return E_RANGE;
     struct process_signals *s = &p->signals;
@@ -47,14 +47,13 @@ err_t control_RESTORE_THREAD(struct control *c)
 {
     struct thread *t;
     struct captured_thread in;
-    err_t err = handle_object(c->self, c->a, OBJECT_THREAD, RIGHT_MANAGE, &t);
-    if (err != E_OK || (err = copy_from_user(&in, c->b, sizeof in)) != E_OK)
-        return err;
+    TRY(handle_object(c->self, c->a, OBJECT_THREAD, RIGHT_MANAGE, &t));
+    TRY(copy_from_user(&in, c->b, sizeof in));
     if (t->state != THREAD_NEW || in.host_ip >= USER_END || in.host_sp > USER_END || in.host_fs_base >= USER_END)
         return E_INVALID;
-    if ((err = thread_registers_set(t, &in.registers)) != E_OK ||
-        (c->c && (err = arch_thread_load_vectors(&t->arch, c->c)) != E_OK))
-        return err;
+    TRY(thread_registers_set(t, &in.registers));
+    if (c->c)
+        TRY(arch_thread_load_vectors(&t->arch, c->c));
     t->has_registers = in.has_registers;
     t->arch.host_ip = in.host_ip;
     t->arch.host_sp = in.host_sp;
@@ -73,7 +72,9 @@ static err_t restore_handle(const struct control *c, struct process *p, uint32_t
 {
     struct handle_entry *to = handle_slot(&p->handles, index), *from = NULL;
     struct restored_handle in = {0};
-    err_t err = index < c->c ? copy_from_user(&in, c->b + index * sizeof in, sizeof in) : E_OK;
+    err_t err = E_OK;
+    if (index < c->c)
+        err = copy_from_user(&in, c->b + index * sizeof in, sizeof in);
     if (err == E_OK && in.source)
         err = handle_decode_any(c->self, in.source, OBJECT_NONE, 0, &from);
     if (err == E_OK && from && from->object->type == OBJECT_REPLY)
@@ -97,14 +98,17 @@ err_t control_RESTORE_HANDLES(struct control *c)
 {
     struct process *p;
     err_t err = unstarted_process(c, c->a, &p);
+    if (err == E_OK && (p->handles.used || c->c > HANDLES_BOUND))
+        err = E_INVALID;
     if (err == E_OK)
-        err = p->handles.used || c->c > HANDLES_BOUND ? E_INVALID : handle_reserve(p, (uint32_t)c->c);
+        err = handle_reserve(p, (uint32_t)c->c);
     if (err != E_OK)
         return err;
     p->handles.free = 0;
     for (uint32_t index = p->handles.capacity; index-- > 0;) {
         const err_t own = restore_handle(c, p, index);
-        err = err ? err : own;
+        if (!err)
+            err = own;
     }
     return err;
 }
@@ -123,8 +127,7 @@ err_t control_RESTORE_PAGES(struct control *c)
 err_t control_RESTORE_ADOPT(struct control *c)
 {
     struct process *p, *donor;
-    err_t err = unstarted_process(c, c->a, &p);
-    if (err == E_OK)
-        err = unstarted_process(c, c->b, &donor);
-    return err ? err : vm_adopt_pages(p, donor);
+    TRY(unstarted_process(c, c->a, &p));
+    TRY(unstarted_process(c, c->b, &donor));
+    return vm_adopt_pages(p, donor);
 }

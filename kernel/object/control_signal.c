@@ -1,6 +1,8 @@
 /* Operations of Processes and Threads that concern signals. */
 #include "control_local.h"
 
+#include <base/try.h>
+
 static bool is_signal(uint64_t number)
 {
     return number > 0 && number < SIGNAL_COUNT;
@@ -78,17 +80,20 @@ err_t control_PROCESS_GROUP(struct control *c)
 {
     struct process *p = object_process(c->object);
     struct notification *n = NULL;
-    err_t err = c->a ? handle_object(c->self, c->a, OBJECT_NOTIFICATION, RIGHT_WAIT, &n) : E_OK;
-    if (err != E_OK)
-        return err;
-    return p->ending ? E_GONE : signal_join_group(p, n);
+    if (c->a)
+        TRY(handle_object(c->self, c->a, OBJECT_NOTIFICATION, RIGHT_WAIT, &n));
+    if (p->ending)
+        return E_GONE;
+    return signal_join_group(p, n);
 }
 
 err_t control_THREAD_SIGNAL(struct control *c)
 {
     struct thread *t = living_thread(c);
-    if (!t || !is_signal(c->a))
-        return t ? E_INVALID : E_GONE;
+    if (!t)
+        return E_GONE;
+    if (!is_signal(c->a))
+        return E_INVALID;
     return signal_send(t->process, t, (uint32_t)c->a, c->b, c->c == SIGNAL_MERGE);
 }
 
@@ -118,7 +123,11 @@ err_t control_THREAD_TAKE_SIGNAL(struct control *c)
 {
     uint32_t number = 0;
     uint64_t detail = 0;
-    err_t err = c->object == &thread_current()->object ? signal_take(c->a, c->b, &number, &detail) : E_INVALID;
+    err_t err = E_INVALID;
+    if (c->object == &thread_current()->object)
+        err = signal_take(c->a, c->b, &number, &detail);
     c->value = number;
-    return err == E_OK ? copy_to_user(c->c, &detail, sizeof detail) : err;
+    if (err != E_OK)
+        return err;
+    return copy_to_user(c->c, &detail, sizeof detail);
 }

@@ -28,8 +28,12 @@ err_t control_PROCESS_HOST(struct control *c)
         if (t->state == THREAD_ENDED || !t->ipc || held_locks_of(t->ipc)->owner != c->a)
             continue;
         __atomic_or_fetch(&host_control_of(t->ipc)->is_summoned, c->b == HOST_SUMMON, __ATOMIC_SEQ_CST);
-        if ((c->value = host_control_of(t->ipc)->name))
-            return c->b == HOST_FIND ? E_OK : signal_host(t, c->b, c->c, c->d);
+        c->value = host_control_of(t->ipc)->name;
+        if (c->value) {
+            if (c->b == HOST_FIND)
+                return E_OK;
+            return signal_host(t, c->b, c->c, c->d);
+        }
     }
     return E_NOT_FOUND;
 }

@@ -56,8 +56,10 @@ err_t control_PROCESS_USAGE(struct control *c)
         const struct thread *t = container_of(node, struct thread, process_node);
         out.host_ns += host_ns(t);
         c->value += (uint64_t)t->preemptions << 32 | t->wakeups;
-        out.runnable += is_runnable(t);
-        out.cpu = node == p->threads.next ? t->cpu : out.cpu;
+        if (is_runnable(t))
+            out.runnable++;
+        if (node == p->threads.next)
+            out.cpu = t->cpu;
     }
     out.cpu_ns = process_cpu_ns(p);
     if (c->b && !p->ending)
@@ -80,7 +82,9 @@ err_t control_PROCESS_THREAD(struct control *c)
         out.runnable = is_runnable(t);
         c->value = (uint64_t)t->preemptions << 32 | t->wakeups; /* the record has no space for them */
     }
-    return out.owner ? copy_to_user(c->b, &out, sizeof out) : E_NOT_FOUND;
+    if (!out.owner)
+        return E_NOT_FOUND;
+    return copy_to_user(c->b, &out, sizeof out);
 }
 
 err_t control_PROCESS_READ(struct control *c)

@@ -74,8 +74,11 @@ err_t control_DEVICE_REGISTER(struct control *c)
     if (device_of(c)->info.kind != DEVICE_PLATFORM)
         return E_ACCESS;
     platform = device_of(c);
-    if (s.space == REGISTER_MEMORY && !(s.address = map_register(s.address, s.width)))
-        return E_ACCESS;
+    if (s.space == REGISTER_MEMORY) {
+        s.address = map_register(s.address, s.width);
+        if (!s.address)
+            return E_ACCESS;
+    }
     if (s.space == REGISTER_PORT && !admit_ports(s.address, s.width))
         return E_ACCESS;
     if (c->b == 0) {

@@ -1,5 +1,6 @@
 /* PROCESS_REPLACE. The Process and the calling Thread stay, and with them watches, locks, timers and pending signals.
  */
+#include <base/try.h>
 #include <kernel/process.h>
 #include <kernel/sched.h>
 
@@ -30,12 +31,13 @@ static err_t end_other_threads(struct thread *self)
 static err_t take_over(struct thread *self, struct process *image, const struct process_replace *request)
 {
     struct process *p = self->process;
-    err_t err = image_usable(p, image) ? handle_table_retain(p, request->keep, request->keep_count) : E_INVALID;
-    if (err != E_OK)
-        return err;
+    if (!image_usable(p, image))
+        return E_INVALID;
+    TRY(handle_table_retain(p, request->keep, request->keep_count));
     futex_release_held();
-    if ((err = vm_fits(p, image) ? vm_clear(p) : E_EXISTS) != E_OK)
-        return err;
+    if (!vm_fits(p, image))
+        return E_EXISTS;
+    TRY(vm_clear(p));
     if (!image_usable(p, image) || !vm_fits(p, image)) /* somebody has changed it meanwhile */
         return E_INVALID;
     vm_take_regions(p, image);

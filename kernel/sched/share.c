@@ -45,11 +45,17 @@ err_t share_set_policy(const struct share_policy *given)
     return E_OK;
 }
 
-/* The supervisor's Budgets are children of the root, and the process server's trees are children of one of those. */
+/* A Budget that is at most this far below the root has its own share of the CPU. The supervisor's Budgets are children
+ * of the root, and the process server's trees are children of one of those. */
+#define SHARER_DEPTH_MAX 2u
+
 void share_begin(struct budget *b)
 {
-    const bool own = !b->parent || !b->parent->parent || !b->parent->parent->parent;
-    b->sharer = own ? b : b->parent->sharer;
+    uint32_t depth = 0;
+    for (const struct budget *above = b->parent; above && depth <= SHARER_DEPTH_MAX; above = above->parent)
+        depth++;
+    b->sharer = depth <= SHARER_DEPTH_MAX ? b : b->parent->sharer;
+    ASSERT(b->sharer->sharer == b->sharer);
     b->share.virtual_ticks = fair_clock + slice; /* or a stream of short tasks would starve the long ones */
 }
 
@@ -126,7 +132,8 @@ void share_charge(struct thread *t, bool contested)
         t->virtual_ticks = peek(s->thread_clock) + slice / SHORT_RUNS_PER_SLICE;
     if (!contested && ran < slice / SHORT_RUNS_PER_SLICE && kernel_is_shared())
         return;
-    ran = ran < CHARGE_MAX_SLICES * slice ? ran : CHARGE_MAX_SLICES * slice;
+    if (ran >= CHARGE_MAX_SLICES * slice)
+        ran = CHARGE_MAX_SLICES * slice;
     t->charged_ticks = t->cpu_ticks;
     const uint64_t cost = ran * nice_cost[t->process->nice] / nice_cost[0];
     const uint64_t now = arch_ticks();

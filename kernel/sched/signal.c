@@ -114,7 +114,10 @@ void signal_review(struct process *p)
             continue;
         if ((pending_for(t) & t->signals.awaited) && t->state == THREAD_WAITING)
             sched_cancel(t, E_OK);
-        for (uint64_t set, detail; (set = pending_for(t) & ~(t->signals.mask | t->signals.awaited | caught_by(t)));) {
+        for (uint64_t detail;;) {
+            const uint64_t set = pending_for(t) & ~(t->signals.mask | t->signals.awaited | caught_by(t));
+            if (!set)
+                break;
             act_by_default(t, signal_dequeue(t, set, &detail));
             if (p->ending)
                 return;
@@ -181,8 +184,12 @@ err_t signal_take(uint64_t set, uint64_t deadline_ns, uint32_t *number_out, uint
     wait_queue_init(&alone);
     t->entry_rdx = set;
     t->signals.awaited = set & (set == SIGNAL_BIT(SIGNAL_STOP) ? caught_by(t) : ~UNCATCHABLE);
-    while (err == E_OK && !(pending_for(t) & t->signals.awaited))
-        err = deadline_ns == DEADLINE_POLL ? E_TIMED_OUT : wait_queue_block(&alone, deadline_ns);
+    while (err == E_OK && !(pending_for(t) & t->signals.awaited)) {
+        if (deadline_ns == DEADLINE_POLL)
+            err = E_TIMED_OUT;
+        else
+            err = wait_queue_block(&alone, deadline_ns);
+    }
     if (err == E_OK)
         *number_out = signal_dequeue(t, pending_for(t) & t->signals.awaited, detail_out);
     t->signals.awaited = 0;

@@ -19,7 +19,8 @@ void tree_begin(struct budget *b)
 
 void tree_end(struct budget *b)
 {
-    leased_count -= (b->flags & BUDGET_LEASED) != 0;
+    if (b->flags & BUDGET_LEASED)
+        leased_count--;
     b->parent->ended_cpu_ns += b->ended_cpu_ns;
     timer_disarm(&b->cpu_timer);
     timer_disarm(&b->freeze_timer);
@@ -93,7 +94,8 @@ static void sample_cpu(struct timer *timer)
     uint64_t now = time_now_ns(), used = tree_cpu_ns(b);
     int64_t most = BURST_NS / MILLIS * b->cpu_millis;
     b->credit_ns += (int64_t)((now - b->sampled_ns) / MILLIS * b->cpu_millis) - (int64_t)(used - b->sampled_cpu_ns);
-    b->credit_ns = b->credit_ns < most ? b->credit_ns : most;
+    if (b->credit_ns >= most)
+        b->credit_ns = most;
     b->sampled_ns = now;
     b->sampled_cpu_ns = used;
     tree_freeze(b, FREEZE_CPU, b->cpu_millis && b->credit_ns < 0);

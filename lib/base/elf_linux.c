@@ -6,9 +6,12 @@
 /* The SDK's linker script makes only loaded segments and thread-local storage, and does not load the file's header. */
 static bool is_native(const struct elf_linux *e)
 {
-    for (const struct elf_program *p = e->headers; p < e->headers + e->count; p++)
-        if (p->type == ELF_LOAD ? p->offset == 0 && p->file_bytes : p->type != ELF_TLS && p->type != ELF_UNUSED)
+    for (const struct elf_program *p = e->headers; p < e->headers + e->count; p++) {
+        const bool is_foreign =
+            p->type == ELF_LOAD ? p->offset == 0 && p->file_bytes : p->type != ELF_TLS && p->type != ELF_UNUSED;
+        if (is_foreign)
             return false;
+    }
     return !e->movable;
 }
 
@@ -25,8 +28,10 @@ static err_t add_segment(struct elf_linux *e, const struct elf_program *p, uint6
         return E_BAD_IMAGE;
     const uint64_t low = p->address & ~(PAGE_BYTES - 1);
     const uint64_t high = (p->address + p->memory_bytes + PAGE_BYTES - 1) & ~(PAGE_BYTES - 1);
-    e->low = low < e->low ? low : e->low;
-    e->high = high > e->high ? high : e->high;
+    if (low < e->low)
+        e->low = low;
+    if (high > e->high)
+        e->high = high;
     return E_OK;
 }
 
@@ -44,8 +49,10 @@ static err_t read_headers(const struct elf_source *file, struct elf_linux *e)
     static const uint8_t ident[7] = {0x7f, 'E', 'L', 'F', 2, 1, 1};
     struct elf_header h;
     err_t err = file->bytes < sizeof h ? E_WRONG_TYPE : file->read(file->context, &h, sizeof h, 0);
-    if (err || __builtin_memcmp(h.ident, ident, sizeof ident) != 0 || h.machine != ELF_X86_64)
-        return err ? err : E_WRONG_TYPE;
+    if (err)
+        return err;
+    if (__builtin_memcmp(h.ident, ident, sizeof ident) != 0 || h.machine != ELF_X86_64)
+        return E_WRONG_TYPE;
     const uint32_t bytes = h.program_count * sizeof e->headers[0];
     if ((h.type != ELF_EXECUTABLE && h.type != ELF_SHARED) || h.program_entry_bytes != sizeof e->headers[0] ||
         bytes > sizeof e->headers || !lies_in_file(h.program_offset, bytes, file->bytes))
@@ -60,8 +67,10 @@ static err_t read_headers(const struct elf_source *file, struct elf_linux *e)
 err_t elf_linux_read(const struct elf_source *file, struct elf_linux *out)
 {
     err_t err = read_headers(file, out);
-    if (err || is_native(out))
-        return err ? err : E_WRONG_TYPE;
+    if (err)
+        return err;
+    if (is_native(out))
+        return E_WRONG_TYPE;
     out->low = UINT64_MAX;
     out->high = 0;
     out->interpreter[0] = 0;

@@ -37,7 +37,10 @@ static void put(const char *name)
 static void *put_singly(void *unused)
 {
     char name[64];
-    for (unsigned long i; (i = __atomic_fetch_add(&next, 1, __ATOMIC_RELAXED)) < count;) {
+    for (;;) {
+        const unsigned long i = __atomic_fetch_add(&next, 1, __ATOMIC_RELAXED);
+        if (i >= count)
+            break;
         snprintf(name, sizeof name, "%s%lu", prefix, i % keys);
         put(name);
     }
@@ -49,7 +52,10 @@ static void *put_in_batches(void *unused)
     char name[64];
     struct shoal_txn txn;
     bool held;
-    for (unsigned long first; (first = __atomic_fetch_add(&next, TXN_STEPS_MAX, __ATOMIC_RELAXED)) < count;) {
+    for (;;) {
+        const unsigned long first = __atomic_fetch_add(&next, TXN_STEPS_MAX, __ATOMIC_RELAXED);
+        if (first >= count)
+            break;
         shoal_txn_begin(&txn);
         for (unsigned long i = first; i < first + TXN_STEPS_MAX && i < count; i++) {
             snprintf(name, sizeof name, "%s%lu", prefix, i);

@@ -45,7 +45,8 @@ int main(int argc, char **argv)
                 page[i] = next_random();
             const double gap = now_ms() - last;
             last += gap;
-            longest = gap > longest ? gap : longest;
+            if (gap > longest)
+                longest = gap;
             sum += gap > GAP_MS ? gap : 0;
         }
         printf("%.0f %.0f\n", longest, sum);

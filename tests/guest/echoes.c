@@ -69,7 +69,7 @@ static size_t move(struct end *e, char *data, size_t most)
 static _Noreturn void echo(void)
 {
     struct end in = end_for(false), out = end_for(true);
-    for (size_t count; (count = move(&in, got, sizeof got));)
+    for (size_t count = move(&in, got, sizeof got); count; count = move(&in, got, sizeof got))
         for (size_t done = 0; done < count;)
             done += move(&out, got + done, count - done);
     _exit(0);
@@ -106,8 +106,10 @@ static _Noreturn void check_stream(const struct sockaddr_in *address)
     connection = socket(AF_INET, SOCK_STREAM, 0);
     CHECK(!connect(connection, (const struct sockaddr *)address, sizeof *address));
     CHECK(!pthread_create(&writer, NULL, write_stream, NULL));
-    for (size_t count; (count = move(&in, got, sizeof got)); done += count)
+    for (size_t count = move(&in, got, sizeof got); count; count = move(&in, got, sizeof got)) {
         CHECK(memcmp(got, pattern + done % PERIOD, count) == 0);
+        done += count;
+    }
     CHECK(done == total);
     _exit(0);
 }
@@ -127,7 +129,8 @@ int main(int argc, char **argv)
             check_stream(&address);
     int intact = 0;
     for (int status; wait(&status) > 0;)
-        intact += status == 0;
+        if (status == 0)
+            intact++;
     printf("%d intact\n", intact);
     return 0;
 }

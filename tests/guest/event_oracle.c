@@ -52,7 +52,8 @@ static int watch(const char *path)
     static const uint32_t flags[] = {0, 0, 0, IN_MASK_ADD, IN_MASK_CREATE, IN_ONLYDIR, IN_ONESHOT};
     const uint32_t mask = below(3) ? IN_ALL_EVENTS : 1 + below(IN_ALL_EVENTS);
     const int number = inotify_add_watch(queue, path, mask | flags[below(7)] | IN_DONT_FOLLOW);
-    last_watch = number > last_watch ? number : last_watch;
+    if (number > last_watch)
+        last_watch = number;
     return number;
 }
 
@@ -90,7 +91,9 @@ static int make_call(enum call call, const char *path, const char *other)
     case WATCH:
         return watch(path);
     case UNWATCH:
-        return below(3) ? watch(path) : inotify_rm_watch(queue, last_watch + 1 - (last_watch > 2));
+        if (below(3))
+            return watch(path);
+        return inotify_rm_watch(queue, last_watch + 1 - (last_watch > 2));
     case WRITE:
     case EMPTY:
         if (!is_plain)
@@ -137,8 +140,10 @@ static void print_events(bool by_watch)
             at += sizeof *e + e->len;
             if (by_watch && e->wd != number)
                 continue;
-            cookies += e->cookie && e->cookie != last_cookie;
-            last_cookie = e->cookie ? e->cookie : last_cookie;
+            if (e->cookie && e->cookie != last_cookie)
+                cookies++;
+            if (e->cookie)
+                last_cookie = e->cookie;
             printf(" [%d %x %u %u %s]", e->wd, e->mask, e->cookie ? cookies : 0, e->len, e->len ? e->name : "");
         }
     }
@@ -155,9 +160,10 @@ int main(int argc, char **argv)
     closes = inotify_init();
     if (queue < 0)
         err(1, "inotify_init1");
-    if (mkdir(argv[1], 0755) || chdir(argv[1]) || mkdir("d", 0755) ||
-        inotify_add_watch(queue, ".", IN_ALL_EVENTS) < 0 ||
-        (last_watch = inotify_add_watch(queue, "d", IN_ALL_EVENTS)) < 0)
+    if (mkdir(argv[1], 0755) || chdir(argv[1]) || mkdir("d", 0755) || inotify_add_watch(queue, ".", IN_ALL_EVENTS) < 0)
+        err(1, "%s", argv[1]);
+    last_watch = inotify_add_watch(queue, "d", IN_ALL_EVENTS);
+    if (last_watch < 0)
         err(1, "%s", argv[1]);
     state = strtoull(argv[2], NULL, 10);
     for (long left = strtol(argv[3], NULL, 10); left > 0; left--) {

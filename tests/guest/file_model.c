@@ -73,7 +73,9 @@ static void step(void)
 
 int main(int argc, char **argv)
 {
-    CHECK(argc >= 4 && (fd = open(argv[1], O_RDWR | O_CREAT | O_EXCL, 0600)) >= 0);
+    CHECK(argc >= 4);
+    fd = open(argv[1], O_RDWR | O_CREAT | O_EXCL, 0600);
+    CHECK(fd >= 0);
     capacity = (atol(argv[2]) << 20) / UNIT;
     CHECK((model = calloc(capacity, 1)));
     while (size < capacity)

@@ -88,7 +88,9 @@ static long list_attributes(void)
 
 static long remove_attribute(void)
 {
-    return below(2) ? fremovexattr(fd, name) : removexattr(path, name);
+    if (below(2))
+        return fremovexattr(fd, name);
+    return removexattr(path, name);
 }
 
 /* ---- names ---- */

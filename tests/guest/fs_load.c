@@ -69,8 +69,12 @@ static void steps(const char *mode, const char *path, unsigned long count, unsig
 {
     unsigned long own = processes - 1;
     pid_t child = 1;
-    while (own > 0 && (child = fork()) > 0)
+    while (own > 0) {
+        child = fork();
+        if (child <= 0)
+            break;
         own--;
+    }
     if (child < 0)
         err(1, "fork");
     for (unsigned long number = own; number < count; number += processes)

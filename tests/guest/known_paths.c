@@ -97,8 +97,10 @@ static void read_in_pieces(int fd)
     struct stat of_file, of_path;
     ssize_t done = 0;
     CHECK(!lseek(fd, 0, SEEK_SET));
-    for (ssize_t count; (count = read(fd, got + done, PIECE_BYTES)); done += count)
+    for (ssize_t count = read(fd, got + done, PIECE_BYTES); count; count = read(fd, got + done, PIECE_BYTES)) {
         CHECK(count > 0 && lseek(fd, 0, SEEK_CUR) == done + count);
+        done += count;
+    }
     CHECK(done == RANDOM_BYTES && !memcmp(got, expected, RANDOM_BYTES));
     CHECK(pread(fd, got, 10, RANDOM_BYTES - 3) == 3 && !memcmp(got, expected + RANDOM_BYTES - 3, 3));
     CHECK(!pread(fd, got, 1, RANDOM_BYTES + 5000) && !isatty(fd) && errno == ENOTTY);

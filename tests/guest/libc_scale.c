@@ -44,7 +44,8 @@ static void add_thread(int number)
     pthread_attr_init(&attributes);
     pthread_attr_setstacksize(&attributes, PTHREAD_STACK_MIN);
     pthread_attr_setdetachstate(&attributes, number % 2 ? PTHREAD_CREATE_DETACHED : PTHREAD_CREATE_JOINABLE);
-    if ((errno = pthread_create(&thread, &attributes, wait_forever, NULL)))
+    errno = pthread_create(&thread, &attributes, wait_forever, NULL);
+    if (errno)
         err(1, "thread %d", number);
     sem_wait(&started);
 }

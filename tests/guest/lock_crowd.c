@@ -20,7 +20,9 @@ static bool uses_ranges, is_shared;
 
 static int lock(int fd, int how)
 {
-    return uses_ranges ? fcntl(fd, F_SETLKW, &(struct flock){.l_type = F_WRLCK}) : flock(fd, how);
+    if (uses_ranges)
+        return fcntl(fd, F_SETLKW, &(struct flock){.l_type = F_WRLCK});
+    return flock(fd, how);
 }
 
 static int counter(int fd)

@@ -65,7 +65,9 @@ static err_t broadcast_as_released(void)
     err_t err = shoal_network(&net);
     if (!err)
         err = net_socket(net, DEADLINE_NEVER, SOCK_DGRAM, &udp);
-    return err ? err : socket_send_to(udp, DEADLINE_NEVER, INADDR_BROADCAST, DISCARD_PORT, "old", 3);
+    if (err)
+        return err;
+    return socket_send_to(udp, DEADLINE_NEVER, INADDR_BROADCAST, DISCARD_PORT, "old", 3);
 }
 
 static bool broadcast_needs_option(void)

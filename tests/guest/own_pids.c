@@ -62,13 +62,15 @@ int main(int argc, char **argv)
 #ifndef WITHOUT_FORK
     const pid_t parent = getpid();
     fflush(stdout);
-    if (!(child = fork())) {
+    child = fork();
+    if (!child) {
         REQUIRE(getppid() == parent && setpgid(0, 0) == 0 && getpgrp() == getpid());
         be_child(ends[1]);
     }
     check_child("forked", child, ends[0], 1);
     fflush(stdout);
-    if (!(child = fork())) { /* a program of the image, which may be of a later release */
+    child = fork();
+    if (!child) { /* a program of the image, which may be of a later release */
         REQUIRE(dup2(ends[1], STDOUT_FILENO) == STDOUT_FILENO);
         execlp("own_pids", "own_pids", "--child", (char *)NULL);
         _exit(127);

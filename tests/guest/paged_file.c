@@ -222,7 +222,9 @@ int main(int count, char **arguments)
                    {"crowd", crowd}, {"calls", calls},     {"keep", scan},     {"touch", touch},
                    {"work", work},   {"write", write_all}, {"remap", remap}};
     const bool is_private = getenv("PRIVATE");
-    REQUIRE(count >= 4 && (file = open(arguments[2], is_private ? O_RDONLY : O_RDWR | O_CREAT, 0600)) >= 0);
+    REQUIRE(count >= 4);
+    file = open(arguments[2], is_private ? O_RDONLY : O_RDWR | O_CREAT, 0600);
+    REQUIRE(file >= 0);
     path = arguments[2];
     pages = strtoul(arguments[3], NULL, 10) * MIB / PAGE_BYTES;
     view = mmap(NULL, pages * PAGE_BYTES, PROT_READ | PROT_WRITE, is_private ? MAP_PRIVATE | MAP_NORESERVE : MAP_SHARED,

@@ -52,5 +52,7 @@ int main(int argc, char **argv)
 {
     if (argc != 3)
         return 2;
-    return strcmp(argv[1], "send") == 0 ? send_to((pid_t)strtol(argv[2], NULL, 10)) : receive(argv[2]);
+    if (strcmp(argv[1], "send") == 0)
+        return send_to((pid_t)strtol(argv[2], NULL, 10));
+    return receive(argv[2]);
 }

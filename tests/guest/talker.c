@@ -62,7 +62,7 @@ static void check_to_the_end(int fd, size_t bytes)
 {
     uint8_t data[3000];
     size_t offset = 0;
-    for (ssize_t got; (got = read(fd, data, sizeof data)) != 0;) {
+    for (ssize_t got = read(fd, data, sizeof data); got != 0; got = read(fd, data, sizeof data)) {
         CHECK(got > 0);
         for (ssize_t i = 0; i < got; i++)
             CHECK(data[i] == pattern(offset++));

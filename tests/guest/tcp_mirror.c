@@ -9,10 +9,11 @@ int main(int argc, char **argv)
     struct addrinfo *peer;
     if (argc != 3 || getaddrinfo(argv[1], argv[2], &(struct addrinfo){.ai_socktype = SOCK_STREAM}, &peer) != 0)
         return 2;
-    int fd;
-    while (connect(fd = socket(peer->ai_family, SOCK_STREAM, 0), peer->ai_addr, peer->ai_addrlen) != 0) {
+    int fd = socket(peer->ai_family, SOCK_STREAM, 0);
+    while (connect(fd, peer->ai_addr, peer->ai_addrlen) != 0) {
         close(fd);
         usleep(100000);
+        fd = socket(peer->ai_family, SOCK_STREAM, 0);
     }
     const ssize_t bytes = recv(fd, data, sizeof data, MSG_WAITALL);
     return bytes < 0 || send(fd, data, (size_t)bytes, 0) != bytes;

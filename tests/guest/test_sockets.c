@@ -83,11 +83,19 @@ static void check_backpressure(const int fds[2])
 {
     size_t sent = 0, received = 0;
     ssize_t bytes;
-    while ((bytes = send(fds[0], pattern + sent % 251, 69001, MSG_DONTWAIT)) > 0)
+    for (;;) {
+        bytes = send(fds[0], pattern + sent % 251, 69001, MSG_DONTWAIT);
+        if (bytes <= 0)
+            break;
         sent += (size_t)bytes;
+    }
     CHECK(errno == EAGAIN && sent > 65536 && shutdown(fds[0], SHUT_WR) == 0);
-    for (; (bytes = recv(fds[1], data, 33333, 0)) > 0; received += (size_t)bytes)
+    for (;; received += (size_t)bytes) {
+        bytes = recv(fds[1], data, 33333, 0);
+        if (bytes <= 0)
+            break;
         CHECK(memcmp(data, pattern + received % 251, (size_t)bytes) == 0);
+    }
     CHECK(bytes == 0 && received == sent);
 }
 
@@ -271,7 +279,8 @@ static void test_shared_port(void)
     for (int i = 0; i < 40; i++) {
         CHECK(connect(socket(AF_INET, SOCK_STREAM, 0), AT(place)) == 0 && poll(listeners, 2, -1) == 1);
         const int which = listeners[1].revents != 0;
-        accepted[which] += close(accept(listeners[which].fd, NULL, NULL)) == 0;
+        if (close(accept(listeners[which].fd, NULL, NULL)) == 0)
+            accepted[which]++;
     }
     CHECK(accepted[0] && accepted[1] && accepted[0] + accepted[1] == 40 && close(listeners[1].fd) == 0);
     CHECK(connect(fd, AT(place)) == 0 && await(listeners[0].fd, POLLIN) == POLLIN);

@@ -210,7 +210,9 @@ int main(int argc, char **argv)
             check_exit(child_that_exits(5), 5);
         for (const int seen = alarms; seen == alarms;)
             poll(NULL, 0, 10);
-        CHECK(getpid() == self && kill(child, 0) == 0 && (n = now_ns()) > before && n - before < 60000000000);
+        CHECK(getpid() == self && kill(child, 0) == 0);
+        n = now_ns();
+        CHECK(n > before && n - before < 60000000000);
         before = n;
     }
 

@@ -24,9 +24,11 @@ static int serve(int fd, const struct addrinfo *address, const char *text)
     setsockopt(fd, SOL_SOCKET, SO_REUSEPORT, &(int){1}, sizeof(int));
     if (bind(fd, address->ai_addr, address->ai_addrlen) != 0 || listen(fd, 8) != 0)
         return fail("listen");
-    for (int client; (client = accept(fd, NULL, NULL)) >= 0; close(client))
+    for (int client = accept(fd, NULL, NULL); client >= 0; client = accept(fd, NULL, NULL)) {
         if (recv(client, request, sizeof request, 0) > 0)
             dprintf(client, "HTTP/1.0 200 OK\r\n\r\n%s\n", text);
+        close(client);
+    }
     return fail("accept");
 }
 
@@ -36,8 +38,12 @@ static int get(int fd, const struct addrinfo *address)
     size_t used = 0;
     if (connect(fd, address->ai_addr, address->ai_addrlen) != 0 || dprintf(fd, "GET / HTTP/1.0\r\n\r\n") < 0)
         return fail("connect");
-    for (ssize_t count; (count = read(fd, answer + used, sizeof answer - 1 - used)) > 0;)
+    for (;;) {
+        const ssize_t count = read(fd, answer + used, sizeof answer - 1 - used);
+        if (count <= 0)
+            break;
         used += (size_t)count;
+    }
     const char *body = strstr(answer, "\r\n\r\n");
     return body ? fputs(body + 4, stdout) < 0 : fail("read");
 }
@@ -54,5 +60,7 @@ int main(int argc, char **argv)
     int fd = socket(AF_INET, SOCK_STREAM, 0);
     if (fd < 0)
         return fail("socket");
-    return serves ? serve(fd, address, argv[2]) : get(fd, address);
+    if (serves)
+        return serve(fd, address, argv[2]);
+    return get(fd, address);
 }

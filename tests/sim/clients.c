@@ -77,7 +77,8 @@ void client_event(struct event *e)
 static void end(struct client *c, const struct tables_result *result)
 {
     c->token = 0;
-    c->answers += result != NULL;
+    if (result != NULL)
+        c->answers++;
     if (c->workload->ended != NULL)
         c->workload->ended(c, result);
     think(c);
@@ -125,7 +126,8 @@ void clients_proposed(void *machine, uint64_t token, const struct tables_result 
          "node %u answers operation %u with error %u and %llx, which is not its outcome", n->number, c->op.kind,
          result->err, (ull)result->value);
     w.s.operations += known;
-    w.s.answers_lost += !known;
+    if (!known)
+        w.s.answers_lost++;
     end(c, known ? result : NULL);
 }
 
@@ -139,7 +141,8 @@ void clients_readable(void *machine, uint64_t token, err_t err)
          c->machine->number, (ull)applied, (ull)c->must_see);
     if (err == E_OK)
         contact_check_read(c->machine, c->contacts);
-    w.s.reads += err == E_OK;
+    if (err == E_OK)
+        w.s.reads++;
     end(c, err == E_OK ? &(struct tables_result){.err = E_OK} : NULL);
 }
 

@@ -60,7 +60,8 @@ void ghost_rule(const struct members_view *v, const struct members_decision *d)
         gone++;
         MUST(is_wished_away(log) || has_voter_of(&next, m->id.node),
              "the rule takes the vote of node %llu away by itself", (ull)m->id.node);
-        w.s.votes_back += has_voter_of(&next, m->id.node);
+        if (has_voter_of(&next, m->id.node))
+            w.s.votes_back++;
     }
     for (uint32_t i = 0; i < next.count; i++) {
         const struct raft_member *m = &next.members[i], *was = raft_conf_member(v->conf, m->id);
@@ -68,7 +69,8 @@ void ghost_rule(const struct members_view *v, const struct members_decision *d)
         if ((m->flags & RAFT_VOTER) == 0)
             continue;
         voters++;
-        heard += log != NULL && log->heard;
+        if (log != NULL && log->heard)
+            heard++;
         if (log != NULL && (was == NULL || (was->flags & RAFT_VOTER) == 0))
             check_promoted(v, log, gone > 0 && !has_voter_of(v->conf, m->id.node));
     }

@@ -220,10 +220,14 @@ static void send_frames(struct machine *n, uint64_t now_ns)
 {
     uint8_t frame[SEAL_FRAME_MAX];
     struct link_address to;
-    for (size_t bytes; (bytes = node_output(n->node, now_ns, &to, frame)) != 0;)
+    for (;;) {
+        const size_t bytes = node_output(n->node, now_ns, &to, frame);
+        if (bytes == 0)
+            break;
         for (uint32_t i = 1; i <= w.p.nodes; i++)
             if (i != n->number && (to.ipv4 == i || to.ipv4 == LINK_BROADCAST))
                 network_send(n, &w.nodes[i], frame, bytes);
+    }
 }
 
 static void sleep_until_deadline(struct machine *n)

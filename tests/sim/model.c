@@ -61,13 +61,16 @@ static bool has_rows(uint32_t number)
 {
     uint32_t rows = 0;
     EACH (r, model.requests) {
-        rows += r->owner.node == number;
+        if (r->owner.node == number)
+            rows++;
     }
     EACH (s, model.sessions) {
-        rows += s->owner.node == number;
+        if (s->owner.node == number)
+            rows++;
     }
     EACH (name, model.names) {
-        rows += name->owner.node == number;
+        if (name->owner.node == number)
+            rows++;
     }
     return rows != 0;
 }
@@ -349,7 +352,8 @@ static struct tables_result apply(const struct tables_op *op)
         return (struct tables_result){.repeated = true};
     origin->applied[op->sequence] = true;
     struct tables_result result = rules[op->kind](op);
-    w.s.done[op->kind] += result.err == E_OK;
+    if (result.err == E_OK)
+        w.s.done[op->kind]++;
     clients_applied(op, &result);
     return result;
 }
@@ -379,6 +383,7 @@ void model_check_entry(const struct tables *t, const struct raft_entry *entry, u
                                   result->number == expected.number),
          "operation %u gives %llx, the model %llx", op.kind, (ull)result->value, (ull)expected.value);
     w.s.repeated += expected.repeated;
-    w.s.refused_full += expected.err == E_FULL;
+    if (expected.err == E_FULL)
+        w.s.refused_full++;
     model_compare(t);
 }

@@ -82,14 +82,18 @@ struct tables_result model_job_report(const struct tables_op *op)
 
 struct tables_result model_job_kill(const struct tables_op *op)
 {
-    struct model_task *task;
     uint32_t i = 0;
-    for (; (task = find_task(op->job_kill.job, i)) != NULL; i++) {
+    for (;; i++) {
+        struct model_task *task = find_task(op->job_kill.job, i);
+        if (task == NULL)
+            break;
         if (task->state == TABLES_JOB_WAITING)
             end_task(task, EXIT_KILLED);
         task->stopped |= task->state != TABLES_JOB_ENDED;
     }
-    return i > 0 ? succeed(0) : refuse(E_NOT_FOUND);
+    if (i > 0)
+        return succeed(0);
+    return refuse(E_NOT_FOUND);
 }
 
 void model_end_tasks(uint32_t node)

@@ -191,7 +191,7 @@ static struct model_key *first_key(const struct model_session *s)
 
 static void close_session(struct model_session *s)
 {
-    for (struct model_key *key; (key = first_key(s)) != NULL && model_take_from_slice();) {
+    for (struct model_key *key = first_key(s); key != NULL && model_take_from_slice(); key = first_key(s)) {
         w.s.ephemeral_ended++;
         remove_key(key);
     }
@@ -265,8 +265,16 @@ static struct model_name *first_name(uint32_t node, uint64_t process)
 
 void model_end_sessions_and_names(uint32_t node, uint64_t process)
 {
-    for (struct model_session *s; model.slice_left != 0 && (s = first_session(node, process)) != NULL;)
+    while (model.slice_left != 0) {
+        struct model_session *s = first_session(node, process);
+        if (s == NULL)
+            break;
         close_session(s);
-    for (struct model_name *row; (row = first_name(node, process)) != NULL && model_take_from_slice();)
+    }
+    for (;;) {
+        struct model_name *row = first_name(node, process);
+        if (row == NULL || !model_take_from_slice())
+            break;
         REMOVE(model.names, row);
+    }
 }

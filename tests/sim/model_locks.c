@@ -16,7 +16,8 @@ static uint32_t count_requests(const struct model_lock *lock, bool holding)
 {
     uint32_t count = 0;
     EACH (r, model.requests) {
-        count += r->lock == lock && (r->fence != 0) == holding;
+        if (r->lock == lock && (r->fence != 0) == holding)
+            count++;
     }
     return count;
 }
@@ -29,7 +30,8 @@ static bool may_hold(const struct model_request *r)
             continue;
         if (other->fence == 0)
             return false;
-        conflicts += other->mode != TABLES_SHARED || r->mode != TABLES_SHARED;
+        if (other->mode != TABLES_SHARED || r->mode != TABLES_SHARED)
+            conflicts++;
     }
     return r->lock->delay_ns == 0 && conflicts < (r->mode == TABLES_PERMIT ? r->lock->permits : 1);
 }
@@ -42,7 +44,8 @@ static void grant_all_possible(struct model_lock *lock)
         lock->exists |= r->lock == lock;
         if (r->lock == lock && r->fence == 0 && (r->mode == TABLES_PARTY ? complete : may_hold(r))) {
             r->fence = lock->newest_fence = model.next_fence++;
-            w.s.grants_in_line += r->ticket != model.index;
+            if (r->ticket != model.index)
+                w.s.grants_in_line++;
         }
     }
     if (!lock->exists)
@@ -116,8 +119,9 @@ struct tables_result model_unlock(const struct tables_op *op)
     struct model_request *r = model_holder(op->unlock.name, op->unlock.fence);
     if (r == NULL)
         return no_holder(op->unlock.name, op->unlock.fence);
-    return op->unlock.any || is_owner(r->owner, op->node, op->unlock.process_id) ? remove_request(r)
-                                                                                 : refuse(E_NO_RIGHT);
+    if (op->unlock.any || is_owner(r->owner, op->node, op->unlock.process_id))
+        return remove_request(r);
+    return refuse(E_NO_RIGHT);
 }
 
 struct tables_result model_elected_set(const struct tables_op *op)
@@ -137,7 +141,8 @@ static void lose(struct model_request *r, uint64_t least_delay_ns)
 {
     uint64_t delay_ns = r->delay_ns > least_delay_ns ? r->delay_ns : least_delay_ns;
     if (r->fence != 0 && delay_ns != 0 && r->mode != TABLES_PARTY) {
-        r->lock->delay_ns = r->lock->delay_ns > delay_ns ? r->lock->delay_ns : delay_ns;
+        if (r->lock->delay_ns <= delay_ns)
+            r->lock->delay_ns = delay_ns;
         r->lock->delayed_until_ns = 0;
         w.s.delays++;
     }
@@ -159,8 +164,12 @@ static struct model_request *first_request(uint32_t node, uint64_t process, bool
 
 void model_end_requests(uint32_t node, uint64_t process, bool holding, uint64_t least_delay_ns)
 {
-    for (struct model_request *r; (r = first_request(node, process, holding)) != NULL && model_take_from_slice();)
+    for (;;) {
+        struct model_request *r = first_request(node, process, holding);
+        if (r == NULL || !model_take_from_slice())
+            break;
         lose(r, least_delay_ns);
+    }
 }
 
 static struct model_lock *next_delayed(const char *after)

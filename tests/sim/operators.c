@@ -7,8 +7,8 @@ void operator_request_role(struct machine *n)
         rng_chance(400000) ? CLUSTER_MEMBERS_ADD : (uint32_t)rng_between(CLUSTER_MEMBERS_ADD, CLUSTER_MEMBERS_TRANSFER);
     if (!machine_enter(n) || atlas_is_harm_unread())
         return;
-    w.s.wishes +=
-        node_members(n->node, OPERATOR_TOKEN, action, node_number_at((uint32_t)rng_between(1, w.p.nodes))) == E_OK;
+    if (node_members(n->node, OPERATOR_TOKEN, action, node_number_at((uint32_t)rng_between(1, w.p.nodes))) == E_OK)
+        w.s.wishes++;
     machine_round(n);
 }
 

@@ -113,7 +113,9 @@ static err_t platter_flush(void *context)
 static err_t platter_commit(void *context, uint64_t offset, const void *from, uint32_t bytes)
 {
     err_t err = platter_write(context, offset, from, bytes);
-    return err == E_OK ? make_durable(context, offset, bytes) : err;
+    if (err != E_OK)
+        return err;
+    return make_durable(context, offset, bytes);
 }
 
 /* It may be there or not, or be torn. */
@@ -130,8 +132,10 @@ static void settle_sector(struct platter *d, const struct unflushed_sector *sect
     else if (sector->was_unreadable)
         disk_unreadable(d, at);
     bool changed = memcmp(at, wrote, SECTOR_BYTES) != 0;
-    w.s.torn_sectors += lands && changed;
-    w.s.lost_sectors += !lands && changed;
+    if (lands && changed)
+        w.s.torn_sectors++;
+    if (!lands && changed)
+        w.s.lost_sectors++;
 }
 
 void platter_lose_cache(struct platter *d)

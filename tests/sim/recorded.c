@@ -106,7 +106,8 @@ static void ended(struct client *c, const struct tables_result *result)
         r->appends = 0;
         return;
     }
-    r->appends += c->op.kind == TABLES_KEY_APPEND;
+    if (c->op.kind == TABLES_KEY_APPEND)
+        r->appends++;
     if (c->op.kind == TABLES_LOCK || c->op.kind == TABLES_UNLOCK)
         r->fence = done ? result->value : 0;
     if (done && c->op.kind == 0)

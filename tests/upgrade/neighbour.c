@@ -82,7 +82,8 @@ int main(int argc, char **argv)
     umask(027);
     assert(sigprocmask(SIG_BLOCK, &mask, NULL) == 0 && setrlimit(RLIMIT_NOFILE, &(struct rlimit){99, 99}) == 0);
     assert(posix_spawn(&children[0], argv[1], NULL, NULL, words, environ) == 0);
-    if ((children[1] = fork()) == 0)
+    children[1] = fork();
+    if (children[1] == 0)
         _exit(execv(argv[1], words));
     while (sem_wait(started) != 0)
         continue;

@@ -110,5 +110,7 @@ int main(int argc, char **argv)
     fclose(stream);
     if (read_error)
         return fail(path, strerror(read_error));
-    return is_key ? check_key(path, file, bytes) : check_config(path, text, saved_to_utf8(file, bytes, text));
+    if (is_key)
+        return check_key(path, file, bytes);
+    return check_config(path, text, saved_to_utf8(file, bytes, text));
 }

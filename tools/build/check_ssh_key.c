@@ -14,7 +14,10 @@ static size_t decode_base64(const char *text, uint8_t *out)
     static const char digits[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
     size_t bytes = 0;
     uint32_t bits = 0, count = 0;
-    for (const char *digit; *text && (digit = strchr(digits, *text)); text++) {
+    for (; *text; text++) {
+        const char *digit = strchr(digits, *text);
+        if (!digit)
+            break;
         bits = bits << 6 | (uint32_t)(digit - digits);
         count += 6;
         if (count >= 8) {

@@ -7,6 +7,7 @@ import subprocess
 import sys
 from pathlib import Path
 
+import branches
 import conditionals
 import idioms
 from tidy import Tidy
@@ -18,6 +19,7 @@ PARSING_FLAG = re.compile(r"-(I|D|U|std=|-target=|nostd(lib)?inc|ffreestanding|f
 HOST_FLAGS = ["-D_GNU_SOURCE=", "-Iabi/include", "-idirafter", "user/sdk/include", "-Iuser/libos/include", "-Ilib/base/include",
               "-Iuser/bin/bench", "-Ibuild/gen", "-Itests/system/programs/probes"]
 BUILT_FOR_LINUX = ("tests/", "user/bin/mpi-rank/server/")  # programs here may have only Linux's C library
+MEASURED = ("tests/bench/", "user/bin/bench/")  # recorded figures hold only while these programs stay as they are
 SHELL_SCRIPT = re.compile(rb"#!.*\b(ba)?sh$")
 FLAGS_WITH_PATH = ("-isystem", "-include", "-iquote", "-idirafter")
 
@@ -77,8 +79,18 @@ def lint_conditionals(top: str, names: list[str]) -> list[str]:
 
 
 def lint_idioms(top: str, names: list[str]) -> list[str]:
-    return [f"{name}:{line}: {advice}" for name in names if name not in EXEMPT and not name.startswith(BUILT_FOR_LINUX)
-            for line, advice in idioms.findings(name, Path(top, name).read_text())]
+    faults = []
+    for name in names:
+        if name in EXEMPT:
+            continue
+        source = Path(top, name).read_text()
+        found = []
+        if not name.startswith(BUILT_FOR_LINUX):
+            found += idioms.findings(name, source)
+        if not name.startswith(MEASURED):
+            found += branches.findings(source)
+        faults += [f"{name}:{line}: {advice}" for line, advice in found]
+    return faults
 
 
 def compile_flags(top: str, files: list[str]) -> dict[str, list[str]]:

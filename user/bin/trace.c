@@ -22,10 +22,14 @@ int main(int argc, char **argv)
         return fputs(usage, stdout) < 0;
     if (!cli_parse(&p, trace_options, argv + 1))
         return cli_usage(&p, usage);
-    if (path && (output = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_APPEND | O_CLOEXEC, 0666)) < 0)
-        err(1, "%s", path);
+    if (path) {
+        output = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_APPEND | O_CLOEXEC, 0666);
+        if (output < 0)
+            err(1, "%s", path);
+    }
     const int lowest = getdtablesize() > LOWEST_FD ? LOWEST_FD : getdtablesize() - 1;
-    if ((shoal_inherited_user()->trace_fd = fcntl(output, F_DUPFD, (long)lowest)) < 0)
+    shoal_inherited_user()->trace_fd = fcntl(output, F_DUPFD, (long)lowest);
+    if (shoal_inherited_user()->trace_fd < 0)
         err(1, "cannot duplicate the output");
     execvp(p.operands[0], p.operands);
     err(errno == ENOENT ? 127 : 126, "%s", p.operands[0]);

@@ -121,7 +121,9 @@ long sysconf(int name)
     if (name == _SC_NPROCESSORS_ONLN || name == _SC_NPROCESSORS_CONF || name == _SC_PHYS_PAGES ||
         name == _SC_AVPHYS_PAGES)
         return machine_figure(name);
-    return name == _SC_OPEN_MAX ? getdtablesize() : look_up(system_constants, name, _SC_POSIX_26_VERSION);
+    if (name == _SC_OPEN_MAX)
+        return getdtablesize();
+    return look_up(system_constants, name, _SC_POSIX_26_VERSION);
 }
 
 long pathconf(const char *path, int name)

@@ -44,7 +44,8 @@ void vsyslog(int priority, const char *format, va_list arguments)
     size_t length = (size_t)snprintf(line, sizeof line, "%.48s%s: ", identity ? identity : getprogname(), pid);
     vsnprintf(line + length, sizeof line - length, format, arguments);
     length = strlen(line);
-    length -= line[length - 1] == '\n';
+    if (line[length - 1] == '\n')
+        length--;
     const enum log_severity severity = log_severity_of_level(LOG_PRI(priority));
     err_t err =
         os_control(os_startup_handle(STARTUP_SYSTEM), OP_SYSTEM_LOG_WRITE, (uint64_t)line, length, severity, 0).err;

@@ -30,7 +30,9 @@ err_t os_account_name(handle_t cluster, uint32_t user, char name_out[ACCOUNT_NAM
 {
     char key[sizeof ACCOUNT_NAME_KEYS + 10];
     base_format(key, sizeof key, ACCOUNT_NAME_KEYS "%u", user);
-    return user_is_account(user) ? read_text(cluster, key, name_out) : E_NOT_FOUND;
+    if (!user_is_account(user))
+        return E_NOT_FOUND;
+    return read_text(cluster, key, name_out);
 }
 
 err_t os_account_id(handle_t cluster, const char *name, uint32_t *user_out)
@@ -76,5 +78,7 @@ err_t os_login(handle_t cluster, uint64_t deadline, handle_t *service)
 err_t os_node_processes(handle_t cluster, uint64_t deadline, uint32_t node, handle_t *service_out)
 {
     err_t err = cluster_node_service(cluster, deadline, node, "process", service_out);
-    return err || !os_account() ? err : os_login(cluster, deadline, service_out);
+    if (err || !os_account())
+        return err;
+    return os_login(cluster, deadline, service_out);
 }

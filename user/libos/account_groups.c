@@ -64,7 +64,9 @@ err_t os_groups_of(handle_t cluster, uint32_t user, struct group_list *list_out)
     char key[GROUP_KEY_BYTES];
     list_out->count = 0;
     base_format(key, sizeof key, GROUP_LIST_KEYS "%u", user);
-    return user_is_account(user) ? read_list(cluster, key, list_out) : E_OK;
+    if (user_is_account(user))
+        return read_list(cluster, key, list_out);
+    return E_OK;
 }
 
 bool os_group_has_member(handle_t cluster, uint32_t group, uint32_t user)

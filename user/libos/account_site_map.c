@@ -23,7 +23,10 @@ static err_t read_caller(handle_t cluster, uint32_t user, struct site_caller *ca
         return err == E_NOT_FOUND ? E_OK : err;
     caller_out->uid = site.uid;
     caller_out->gid = site.gid;
-    if ((err = add_group(cluster, user, caller_out)) || (err = os_groups_of(cluster, user, &list)))
+    err = add_group(cluster, user, caller_out);
+    if (!err)
+        err = os_groups_of(cluster, user, &list);
+    if (err)
         return err;
     for (uint32_t i = 0; !err && i < list.count; i++)
         err = add_group(cluster, list.ids[i], caller_out);
@@ -84,7 +87,10 @@ err_t site_map_gid(const struct site_map *map, uint32_t group, uint32_t *gid_out
     struct site_user owner;
     err_t err = os_site_group(map->cluster, group, &site);
     *gid_out = err ? SITE_NOBODY : site.gid;
-    if (err == E_NOT_FOUND && !(err = os_site_user(map->cluster, group, &owner)))
-        *gid_out = owner.gid;
+    if (err == E_NOT_FOUND) {
+        err = os_site_user(map->cluster, group, &owner);
+        if (!err)
+            *gid_out = owner.gid;
+    }
     return err;
 }

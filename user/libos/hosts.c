@@ -19,7 +19,8 @@ bool os_host_shorten(const char *name, char short_out[HOST_NAME_BYTES])
     size_t length = 0;
     for (; name[length] && length + 1 < HOST_NAME_BYTES; length++)
         short_out[length] = name[length];
-    length -= length > 1 && name[length - 1] == '.';
+    if (length > 1 && name[length - 1] == '.')
+        length--;
     short_out[length] = 0;
     if (length <= suffix || !ascii_same_in_any_case(short_out + length - suffix, "." CLUSTER_DOMAIN))
         return false;

@@ -25,7 +25,8 @@ bool ration_grants(const struct ration *ration, uint32_t index)
     const uint64_t holder = share.value << 1 | ordinary; /* the SSH servers of all roles have one share */
     uint32_t held = 0;
     for (uint32_t i = 0; i < ration->count; i++)
-        held += ration->holders[i] == holder && ration->is_used(ration->first + i);
+        if (ration->holders[i] == holder && ration->is_used(ration->first + i))
+            held++;
     ration->holders[place] = holder;
     return held < ration->count / PORTIONS;
 }

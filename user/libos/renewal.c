@@ -27,7 +27,9 @@ static void renew_forever(void *unused)
         os_futex_wait(&never_woken, 0, os_deadline_ms(PERIOD_MS));
         for (uint32_t i = 0; i < __atomic_load_n(&end, __ATOMIC_ACQUIRE); i++) {
             handle_t control = __atomic_load_n(&controls[i], __ATOMIC_ACQUIRE);
-            err_t err = control ? control_renew(control, os_deadline_ms(PERIOD_MS)) : E_OK;
+            err_t err = E_OK;
+            if (control)
+                err = control_renew(control, os_deadline_ms(PERIOD_MS));
             if (err == E_BAD_HANDLE || err == E_GONE || err == E_BAD_SYSCALL)
                 __atomic_store_n(&controls[i], HANDLE_NONE, __ATOMIC_RELEASE);
         }
@@ -37,7 +39,9 @@ static void renew_forever(void *unused)
 static err_t start_thread(void)
 {
     struct os_thread *thread;
-    err_t err = controls ? E_OK : os_pages(TREES_MAX * sizeof *controls, (void **)&controls);
+    err_t err = E_OK;
+    if (!controls)
+        err = os_pages(TREES_MAX * sizeof *controls, (void **)&controls);
     end = 0;
     if (!err)
         err = os_thread_create(renew_forever, NULL, STACK_BYTES, PRIORITY_NORMAL, &thread);
@@ -62,7 +66,9 @@ static err_t insert(handle_t control)
 err_t renewal_add(handle_t control)
 {
     os_mutex_lock(&lock);
-    err_t err = renewing_process == os_startup()->process_id ? E_OK : start_thread();
+    err_t err = E_OK;
+    if (renewing_process != os_startup()->process_id)
+        err = start_thread();
     if (!err)
         err = insert(control);
     os_mutex_unlock(&lock);

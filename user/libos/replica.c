@@ -1,4 +1,5 @@
 /* Writing the stores to a replica back to its file. */
+#include <base/try.h>
 #include <idl/file.h>
 #include <os/replica.h>
 
@@ -10,10 +11,10 @@ static err_t write_runs(handle_t file, uint64_t deadline, uint64_t offset, const
         uint32_t written = 0;
         for (end = first; end < bytes && page[end] != twin[end];)
             end++;
-        err_t err =
-            end > first ? file_write(file, deadline, offset + first, page + first, end - first, &written) : E_OK;
-        if (err || written < end - first)
-            return err ? err : E_FULL;
+        if (end > first)
+            TRY(file_write(file, deadline, offset + first, page + first, end - first, &written));
+        if (written < end - first)
+            return E_FULL;
     }
     return E_OK;
 }
@@ -27,7 +28,10 @@ err_t os_replica_write(handle_t file, uint64_t deadline, uint64_t offset, const 
         part = bytes - at < FILE_MERGE_DATA_MAX ? bytes - at : FILE_MERGE_DATA_MAX;
         for (uint32_t i = 0; i < part; i++)
             any |= mask[i / 8] |= (uint8_t)((page[at + i] != twin[at + i]) << i % 8);
-        err = any ? file_merge(file, deadline, offset + at, page + at, part, mask, sizeof mask) : E_OK;
+        if (any)
+            err = file_merge(file, deadline, offset + at, page + at, part, mask, sizeof mask);
+        else
+            err = E_OK;
         if (err == E_BAD_SYSCALL)
             err = write_runs(file, deadline, offset + at, page + at, twin + at, part);
     }

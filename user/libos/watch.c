@@ -14,6 +14,7 @@
 #include <abi/socket.h>
 #include <abi/watch_flags.h>
 #include <base/assert.h>
+#include <base/try.h>
 #include <idl/capture.h>
 #include <idl/socket_view.h>
 #include <os/capture.h>
@@ -181,7 +182,8 @@ static struct watch *watch_new(struct watch **in_source, struct subscriber *s, u
     w->badge = badge;
     join(in_source, w, OF_SOURCE);
     join(&s->watches, w, OF_SUBSCRIBER);
-    table.lasting += !s->notification;
+    if (!s->notification)
+        table.lasting++;
     return w;
 }
 
@@ -190,7 +192,8 @@ static bool watch_end(struct watch *w)
 {
     struct subscriber *s = w->subscriber;
     const bool has_woken = s->notification && watch_signal(s->notification, w->data);
-    table.lasting -= !s->notification;
+    if (!s->notification)
+        table.lasting--;
     dequeue(w);
     leave(w, OF_SOURCE);
     leave(w, OF_SUBSCRIBER);
@@ -204,8 +207,11 @@ static void evict_listener(void)
 {
     static uint32_t next;
     struct subscriber *s;
-    while (!(s = table.buckets[false][next++ % BUCKETS]))
-        continue;
+    for (;;) {
+        s = table.buckets[false][next++ % BUCKETS];
+        if (s)
+            break;
+    }
     while (s->watches->in[OF_SUBSCRIBER].next)
         watch_end(s->watches);
     watch_end(s->watches);
@@ -236,7 +242,7 @@ static bool fire(struct watch *w)
     ASSERT(!w->claimed);
     w->reported = false;
     enqueue(w);
-    for (struct watch *waiter; (waiter = w->subscriber->waiters.first);) {
+    for (struct watch *waiter = w->subscriber->waiters.first; waiter; waiter = w->subscriber->waiters.first) {
         const bool collects = !(waiter->data & PIPE_RING_NO_CLAIMS);
         is_taken |= watch_end(waiter) && collects;
     }
@@ -291,9 +297,9 @@ err_t watch_poll(struct watch_source *source, struct request *r, const struct fi
     struct handle_info info;
     if (!in->notification)
         return E_OK;
-    err_t err = os_handle_info(in->notification, &info);
-    if (err || info.type != OBJECT_NOTIFICATION)
-        return err ? err : E_WRONG_TYPE;
+    TRY(os_handle_info(in->notification, &info));
+    if (info.type != OBJECT_NOTIFICATION)
+        return E_WRONG_TYPE;
     if (table.listeners == LISTENERS_MAX && !*find(false, info.serial))
         evict_listener();
     if (!make_room(false))
@@ -305,7 +311,8 @@ err_t watch_poll(struct watch_source *source, struct request *r, const struct fi
         table.listeners++;
     }
     struct watch *w = watch_of(source, *link, r->badge, 0);
-    w = w ? w : watch_new(&source->first, *link, r->badge);
+    if (!w)
+        w = watch_new(&source->first, *link, r->badge);
     w->events |= in->events;
     w->data |= in->bits;
     return E_OK;
@@ -392,7 +399,8 @@ static err_t open_set(struct request *r, uint64_t token, struct file_watch_out *
     uint64_t badge = WATCH_SET_BADGE | (uint64_t)((union node *)*link - table.nodes);
     err_t err = os_handle_mint(r->server->endpoint, badge, RIGHT_CALL | RIGHT_TRANSFER | RIGHT_INFO, &out->set);
     out->set_give = true;
-    (*link)->handles += !err;
+    if (!err)
+        (*link)->handles++;
     if (!(*link)->handles)
         subscriber_free(*link);
     return err;
@@ -426,7 +434,8 @@ err_t watch_serve(struct watch_source *source, struct request *r, const struct f
     }
     if (!w && !make_room(true))
         return E_FULL;
-    w = w ? w : watch_new(place_for(source, in->events), set, r->badge);
+    if (!w)
+        w = watch_new(place_for(source, in->events), set, r->badge);
     withdraw_view(set);
     w->key = in->key;
     w->events = in->events;
@@ -460,16 +469,21 @@ static uint32_t test_again(struct watch *w)
 static uint32_t take_events(struct subscriber *set, struct watch_event *events, uint32_t most, bool *more_out)
 {
     uint32_t count = 0;
-    for (struct watch *w, *first_reported = NULL; (w = set->queue) && w != first_reported;) {
+    for (struct watch *first_reported = NULL;;) {
+        struct watch *w = set->queue;
+        if (!w || w == first_reported)
+            break;
         uint32_t ready = test_again(w);
         if (!ready)
             continue;
-        if ((*more_out = count == most))
+        *more_out = count == most;
+        if (*more_out)
             break;
         events[count++] = (struct watch_event){.data = w->data, .key = w->key, .events = ready};
         w->reported = true;
         w->spent = w->events & WATCH_ONCE;
-        first_reported = first_reported ? first_reported : w;
+        if (!first_reported)
+            first_reported = w;
         dequeue(w);
         enqueue(w);
     }
@@ -484,7 +498,9 @@ static err_t set_collect(struct request *r, const struct file_collect_in *in, st
         forbid_claims(set);
     uint32_t count = take_events(set, events, in->most < WATCH_EVENTS_MAX ? in->most : WATCH_EVENTS_MAX, &out->more);
     const struct file_poll_in poll = {.bits = in->bits, .notification = in->notification};
-    err_t err = count || out->more ? E_OK : watch_poll(&set->waiters, r, &poll);
+    err_t err = E_OK;
+    if (!count && !out->more)
+        err = watch_poll(&set->waiters, r, &poll);
     out->events = (const void *)events;
     out->events_length = count * (uint32_t)sizeof *events;
     file_collect_reply(request_keep(r), err, out); /* at once: the server's `after` may use the IPC buffer */
@@ -564,9 +580,9 @@ static err_t set_save(struct request *r, const struct capture_save_in *in, struc
 static err_t load_set(struct request *r, const struct saved_set *saved, struct capture_load_out *out)
 {
     struct file_watch_out opened = {0};
-    const err_t err = *find(true, saved->token) ? E_EXISTS : open_set(r, saved->token, &opened);
-    if (err)
-        return err;
+    if (*find(true, saved->token))
+        return E_EXISTS;
+    TRY(open_set(r, saved->token, &opened));
     (*find(true, saved->token))->server = saved->server;
     *out = (struct capture_load_out){.made = opened.set, .made_give = true};
     return E_OK;
@@ -590,8 +606,12 @@ static err_t set_load(struct request *r, const struct capture_load_in *in, struc
         return load_set(r, in->record, out);
     if (in->what == SAVED_WATCHES && in->record_length == sizeof(struct saved_watch) && r->badge & WATCH_SET_BADGE)
         return load_watch(set_of(r->badge)->watches, in->record);
-    for (struct subscriber *s; in->what == SAVED_LISTENER && (s = *find(false, in->subject));)
+    while (in->what == SAVED_LISTENER) {
+        struct subscriber *s = *find(false, in->subject);
+        if (!s)
+            break;
         watch_end(s->watches);
+    }
     return in->what == SAVED_LISTENER ? E_OK : E_BAD_MESSAGE;
 }
 

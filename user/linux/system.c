@@ -78,7 +78,9 @@ LINUX_CALL(prlimit64, pid_t pid, int resource, const struct rlimit *limit, struc
         return -EINVAL;
     const pid_t other = pid ? (pid_t)process_of_thread(pid) : 0;
     const long error = result(prlimit(other, linux_limits[resource].native, IN_OPTIONAL(limit), OUT_OPTIONAL(before)));
-    return error == -EPERM && other && limit ? unsupported(EPERM, "another process", 0) : error;
+    if (error != -EPERM || !other || !limit)
+        return error;
+    return unsupported(EPERM, "another process", 0);
 }
 
 LINUX_CALL(getrlimit, int resource, struct rlimit *limit)

@@ -56,7 +56,9 @@ clockid_t clock_from_linux(int clock)
         call_fail(EINVAL);
     if (is_cpu_clock_of(clock, 0) || is_cpu_clock_of(clock, of_thread ? task.id : getpid()))
         return of_thread ? CLOCK_THREAD_CPUTIME_ID : CLOCK_PROCESS_CPUTIME_ID;
-    return of_thread ? other_thread_clock(clock) : other_process_clock(clock);
+    if (of_thread)
+        return other_thread_clock(clock);
+    return other_process_clock(clock);
 }
 
 const struct timespec *guest_timespec(const struct timespec *time)

@@ -9,7 +9,9 @@
 
 static void check_output(int status, void *unused)
 {
-    int error = status ? 0 : shoal_take_write_error(); /* a command that failed has said why */
+    int error = 0;
+    if (!status)
+        error = shoal_take_write_error(); /* a command that failed has said why */
     if ((fflush(stdout) || ferror(stdout)) && errno != EPIPE && !error)
         error = errno ? errno : EIO;
     if (!error)

@@ -69,7 +69,10 @@ enum shell_word shell_expected_word(const char *line)
     while (first > line && !strchr("|&;(", first[-1]))
         first--;
     first += strspn(first, " \t");
-    for (const char *at = first, *end; *(end = at + strcspn(at, " \t")); at = end + strspn(end, " \t")) {
+    for (const char *at = first, *end;; at = end + strspn(end, " \t")) {
+        end = at + strcspn(at, " \t");
+        if (!*end)
+            break;
         previous = at;
         finished_words++;
     }

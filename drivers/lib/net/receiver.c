@@ -48,7 +48,9 @@ static __attribute__((noinline)) void write_parts(struct receiver *r, uint32_t t
 
 static uint32_t sum_range(const struct arrival *frame, uint32_t start, uint32_t end)
 {
-    return frame->count == 1 ? checksum_of(frame->parts[0].at + start, end - start) : sum_parts(frame, start, end);
+    if (frame->count == 1)
+        return checksum_of(frame->parts[0].at + start, end - start);
+    return sum_parts(frame, start, end);
 }
 
 static inline __attribute__((always_inline)) void write_range(struct receiver *r, uint32_t to,

@@ -135,7 +135,9 @@ static err_t send_offloaded(struct sender *s)
 /* Sends the next frame of the open record. False if the NIC is full. */
 static bool send_next(struct sender *s)
 {
-    const err_t err = s->is_tcp ? send_offloaded(s) : E_NOT_SUPPORTED;
+    err_t err = E_NOT_SUPPORTED;
+    if (s->is_tcp)
+        err = send_offloaded(s);
     if (err != E_NOT_SUPPORTED)
         return err == E_OK;
     uint8_t *frame = s->hardware->send_room(s->hardware->context);

@@ -108,7 +108,7 @@ static void unplug(const struct linux_disk *disk)
 static void follow_changes(void)
 {
     const struct linux_disk_info *info;
-    for (struct linux_disk *disk; (disk = linux_disks_next_change(&info));) {
+    for (struct linux_disk *disk = linux_disks_next_change(&info); disk; disk = linux_disks_next_change(&info)) {
         if (info && unit_count == 0 && the_driver->before_wait)
             os_progress("a disk was attached");
         if (info)

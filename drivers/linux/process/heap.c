@@ -40,7 +40,9 @@ static err_t inherit(void)
         err = supervisor_kept(supervisor(), DEADLINE_NEVER, 0, NULL, &heap, &memory);
     if (err == E_NOT_FOUND)
         err = os_create(budget, OBJECT_MEMORY, PAGE_BYTES, 0, 0, &memory);
-    return err == E_OK ? os_memory_attach(memory, VM_READ | VM_WRITE, &notes) : err;
+    if (err != E_OK)
+        return err;
+    return os_memory_attach(memory, VM_READ | VM_WRITE, &notes);
 }
 
 /* A device that needs memory below 4 GiB keeps such a heap, even if it is too small. With none to keep, it gets one

@@ -5,6 +5,7 @@
 
 #include <base/assert.h>
 #include <base/format.h>
+#include <base/try.h>
 #include <os/startup.h>
 #include <string.h>
 
@@ -38,14 +39,14 @@ err_t driver_main(struct driver *driver)
     const bool has_disks = strcmp(argument(CLASS), "block") == 0;
     the_driver = driver;
     loop_set_patience(number(SECONDS));
-    const err_t err = heap_boot_linux(number(HEAP_MIB) * MIB, has_disks, number(ADDRESS_BITS), parameters);
-    if (err != E_OK)
-        return err;
+    TRY(heap_boot_linux(number(HEAP_MIB) * MIB, has_disks, number(ADDRESS_BITS), parameters));
     device_prepare();
     const enum linux_probe result = linux_probe((uint16_t)driver->info.location);
     if (result == LINUX_UNKNOWN_DEVICE)
         loop_fail("Linux's driver does not support this model");
     if (result == LINUX_PROBE_FAILED)
         loop_fail("Linux's driver could not start the device; `log` has its messages");
-    return has_disks ? serve_disks() : serve_nic();
+    if (has_disks)
+        return serve_disks();
+    return serve_nic();
 }

@@ -39,7 +39,10 @@ static void interrupt(void *context, uint64_t bits)
     loop_enter(bits);
     if (linux_nic_take_news() != nic.link_up)
         netdev_carrier(!nic.link_up);
-    for (const struct linux_frame *frame; netdev_can_receive() && (frame = linux_nic_receive());) {
+    while (netdev_can_receive()) {
+        const struct linux_frame *frame = linux_nic_receive();
+        if (!frame)
+            break;
         const uint32_t last = frame->count - 1;
         if (frame->is_verified)
             netdev_received_sum((struct netdev_sum){.state = NETDEV_SUM_VERIFIED});

@@ -28,7 +28,8 @@ bool remote_share_allows(const struct remote_call_out *o)
         return s->total.calls + s->callers[o->caller].calls < PROTOCOL_2_CALLS;
     if (o->bulk) {
         uint64_t at_target = s->bulk_bytes[remote_hash(o->target)];
-        held = at_target > held ? at_target : held;
+        if (at_target > held)
+            held = at_target;
         capacity -= capacity / 4; /* reserved for short calls */
     }
     return s->total.bytes + held + o->cost <= capacity;

@@ -23,10 +23,14 @@ static void begin_put(struct request *r)
 {
     DECODE(put_large, r)
     uint64_t flags = cluster_enter();
-    err_t err = r->call ? check_put(r, &in) : E_GONE;
+    err_t err = E_GONE;
+    if (r->call)
+        err = check_put(r, &in);
     uint8_t *value = err ? NULL : kalloc(TABLES_LARGE_VALUE_MAX);
+    if (!err && !value)
+        err = E_NO_MEMORY;
     if (!err)
-        err = value ? call_lent_read(r->call, 0, value, in.value_length) : E_NO_MEMORY;
+        err = call_lent_read(r->call, 0, value, in.value_length);
     cluster_leave(flags);
     if (err)
         cluster_answer(r, err, NULL);
@@ -55,8 +59,12 @@ static void read_get(struct request *r, const struct tables *t)
     DECODE(get_large, r)
     struct tables_key_view key;
     err_t err = E_NOT_FOUND;
-    if (tables_key(t, text_of(in.key, in.key_length), &key))
-        err = key.value_bytes + key.tail_bytes > in.value_length ? E_TOO_LONG : lend_value(r, t, &key);
+    if (tables_key(t, text_of(in.key, in.key_length), &key)) {
+        if (key.value_bytes + key.tail_bytes > in.value_length)
+            err = E_TOO_LONG;
+        else
+            err = lend_value(r, t, &key);
+    }
     if (err)
         cluster_answer(r, err, NULL);
     else

@@ -28,8 +28,10 @@ static void begin_power(struct request *r)
         err = E_INVALID;
     else if (!in.node || in.node == cluster.own_number)
         want(in.how);
+    else if (cluster.node)
+        err = node_power(cluster.node, in.node, in.how);
     else
-        err = cluster.node ? node_power(cluster.node, in.node, in.how) : E_NOT_DELIVERED;
+        err = E_NOT_DELIVERED;
     cluster_answer(r, err, NULL);
 }
 

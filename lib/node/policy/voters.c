@@ -268,7 +268,8 @@ static uint32_t disk_voters(const struct members_view *v)
 {
     uint32_t count = 0;
     for (uint32_t i = 0; i < v->count; i++)
-        count += members_is_voter(v, &v->logs[i]) && v->logs[i].durable;
+        if (members_is_voter(v, &v->logs[i]) && v->logs[i].durable)
+            count++;
     return count;
 }
 
@@ -395,7 +396,8 @@ static err_t refuse_quorum(const struct members_view *v, struct text *t, const s
     uint32_t heard, count = members_voters(v, conf, RAFT_VOTER, &heard);
     bool memory = false;
     const struct raft_member *self = raft_conf_member(conf, without->id);
-    heard -= self && self->flags & RAFT_VOTER && without->heard;
+    if (self && self->flags & RAFT_VOTER && without->heard)
+        heard--;
     for (uint32_t i = 0; i < v->count; i++)
         memory = memory || (members_is_voter(v, &v->logs[i]) && v->logs[i].heard && !v->logs[i].durable);
     text_format(t, "that would leave no quorum%s: %u of %u voters %s, %u are needed",
@@ -423,7 +425,9 @@ static err_t check_away(const struct members_view *v, const struct members_log *
             return members_refuse(t, E_CONFLICT, "a change is in progress");
         raft_conf_copy(&next, &after);
     }
-    return members_has_quorum(v, &next, log) ? E_OK : refuse_quorum(v, t, &next, log);
+    if (members_has_quorum(v, &next, log))
+        return E_OK;
+    return refuse_quorum(v, t, &next, log);
 }
 
 static err_t check_promotion(const struct members_view *v, const struct members_log *log, struct text *t)
@@ -459,5 +463,7 @@ err_t members_check(const struct members_view *v, uint32_t number, enum tables_w
         return members_refuse(&t, E_CONFLICT, "it is drained: run `nodes undrain` first");
     if (wish == TABLES_WISH_VOTER)
         return check_promotion(v, log, &t);
-    return wish == TABLES_WISH_NONE ? E_OK : check_away(v, log, wish, &t);
+    if (wish == TABLES_WISH_NONE)
+        return E_OK;
+    return check_away(v, log, wish, &t);
 }

@@ -34,7 +34,8 @@ static void put_conf_voters(struct node *n, struct text *t)
         if (!(m->flags & (RAFT_VOTER | RAFT_VOTER_OLD)))
             continue;
         bool self = raft_id_equal(m->id, raft_id_of(n->config.node_id, n->log_id));
-        heard += self || (o && o->heard && o->hello.log_id[0] == m->id.log);
+        if (self || (o && o->heard && o->hello.log_id[0] == m->id.log))
+            heard++;
         all++;
     }
     put_voters(t, heard, all);
@@ -175,5 +176,7 @@ enum cluster_reason node_waiting(struct node *n, struct text *t)
                                                                           : "the log to be opened");
     if (n->raft_running)
         return in_cluster(n, t);
-    return state == CLUSTER_LINK ? for_network(n, t) : before_start(n, t);
+    if (state == CLUSTER_LINK)
+        return for_network(n, t);
+    return before_start(n, t);
 }

@@ -82,7 +82,7 @@ bool job_may_depend(const struct sched *s, const struct sched_job *job, const st
 {
     if (same_dependencies(&job->spec, spec) && spec->singleton == job->spec.singleton)
         return spec->count == job->spec.count || partners_admit(s, spec, spec->count, refusal);
-    for (const char *item = NULL; (item = sched_dependency_next(spec, item));)
+    for (const char *item = sched_dependency_next(spec, NULL); item; item = sched_dependency_next(spec, item))
         if (sched_dependency_of(item).job >= job->id)
             REFUSE(refusal, "a job can only wait for one that was submitted before it");
     if (job_has_started(job))
@@ -178,7 +178,8 @@ void job_adopt_version(struct sched *s, struct sched_job *job, const struct sche
                               (task_spec(task)->timeout_ms != sched_rank_walk_to(&ranks, task->row.rank).timeout_ms ||
                                sched_cutoff_s(&job->spec) != sched_cutoff_s(spec));
     kept_keep_current(s, job);
-    job->count = spec->count != job->spec.count ? spec->count : job->count;
+    if (spec->count != job->spec.count)
+        job->count = spec->count;
     job->versions = (uint16_t)spec->version;
     job_replace_spec(s, job, spec);
     announce_time_limit(s, job);

@@ -138,7 +138,8 @@ bool ranks_carry_over(const struct sched *s, const struct sched_job *job, const 
         if (is_replaced(&job->spec, given, setting))
             continue;
         for (struct sched_run run = {0}; sched_run_next(&text, &run);)
-            highest = run.value > highest ? run.value : highest;
+            if (run.value > highest)
+                highest = run.value;
         if (is_checked && !admits_value(s, &d->spec, setting, highest, refusal))
             return false;
         if (!sched_draft_add(d, SCHED_RANKS, item))

@@ -21,7 +21,8 @@ bool job_knows_failed_ranks(const struct sched_job *job)
 {
     uint32_t rows = 0;
     for (const struct sched_task *task = job->tasks; task; task = task->next)
-        rows += rank_has_failed(task) && task->row.rank < job->next_rank;
+        if (rank_has_failed(task) && task->row.rank < job->next_rank)
+            rows++;
     return rows >= job->failed;
 }
 
@@ -141,7 +142,10 @@ static bool rank_has_succeeded(const struct sched_job *job, uint32_t rank)
 
 uint64_t rank_awaits(const struct sched *s, const struct sched_job *job, uint32_t rank)
 {
-    for (const char *item = NULL; job->follows_ranks && (item = sched_item_next(&job->spec, SCHED_AFTER_RANK, item));) {
+    for (const char *item = NULL; job->follows_ranks;) {
+        item = sched_item_next(&job->spec, SCHED_AFTER_RANK, item);
+        if (!item)
+            break;
         const struct sched_job *other = sched_find(s, sched_job_id(item));
         if (other && !rank_has_succeeded(other, partner_of(&job->spec, rank, other)))
             return other->id;
@@ -153,8 +157,11 @@ uint64_t job_ranks_await(const struct sched *s, const struct sched_job *job)
 {
     uint64_t other = 0;
     for (const struct sched_task *task = job->follows_ranks ? job->tasks : NULL; task; task = task->next)
-        if (task->row.state == TASK_WAITING && !(other = rank_awaits(s, job, task->row.rank)))
-            break;
+        if (task->row.state == TASK_WAITING) {
+            other = rank_awaits(s, job, task->row.rank);
+            if (!other)
+                break;
+        }
     return other;
 }
 
@@ -187,11 +194,14 @@ void dependents_lose(struct sched *s, const struct sched_job *other)
 {
     for (uint32_t i = s->queue_count; i--;) {
         struct sched_job *job = s->queue[i];
-        for (const char *item = NULL;
-             job->follows_ranks && (item = sched_item_next(&job->spec, SCHED_AFTER_RANK, item));)
+        for (const char *item = NULL; job->follows_ranks;) {
+            item = sched_item_next(&job->spec, SCHED_AFTER_RANK, item);
+            if (!item)
+                break;
             if (sched_job_id(item) == other->id && !job->stopped &&
                 first_unpaired(&job->spec, job->next_rank, job->count, other) != NO_RANK)
                 fail_by_dependency(s, job, other->id);
+        }
     }
 }
 
@@ -217,7 +227,8 @@ void job_check_dependencies(struct sched *s, struct sched_job *job)
 {
     const bool has_started = job_has_started(job), has_verdicts = sched_needs_verdicts(&job->spec);
     job->awaits = job->delayed_until_s = 0;
-    job->progress_ms = has_started ? job->progress_ms : s->now_ms;
+    if (!has_started)
+        job->progress_ms = s->now_ms;
     const uint64_t cause = has_verdicts && !has_started && !job->stopped ? verdicts_check(s, job) : 0;
     if (cause) {
         fail_by_dependency(s, job, cause);

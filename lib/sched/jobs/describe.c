@@ -128,7 +128,8 @@ static uint32_t unhealthy_tasks(const struct sched_job *job)
 {
     uint32_t count = 0;
     for (const struct sched_task *task = job_is_service(job) ? job->tasks : NULL; task; task = task->next)
-        count += task->row.state == TASK_RUNNING && !task->row.stop && !task_is_ready(task);
+        if (task->row.state == TASK_RUNNING && !task->row.stop && !task_is_ready(task))
+            count++;
     return count;
 }
 
@@ -207,7 +208,8 @@ static void describe_without_reason(const struct sched *s, const struct sched_jo
                             .priority = job->spec.priority,
                             .lost = job->lost};
     for (const struct sched_task *task = job->tasks; task; task = task->next) {
-        row->running += task_is_allocated(task) && task->row.rank < job->next_rank && task != job->successor;
+        if (task_is_allocated(task) && task->row.rank < job->next_rank && task != job->successor)
+            row->running++;
         if (shows_node(s, task))
             row->nodes |= sched_node_bit(task->row.node);
     }

@@ -55,8 +55,10 @@ bool freeze_reason(const struct sched_job *job, char *to, uint32_t capacity)
 {
     uint32_t suspended = 0, resumed = 0;
     for (const struct sched_task *task = job->has_own_specs ? job->tasks : NULL; task; task = task->next) {
-        suspended += task_is_allocated(task) && !task->row.stop && task->row.flags & TASK_YIELDS;
-        resumed += is_resumed(task) && !task->row.stop;
+        if (task_is_allocated(task) && !task->row.stop && task->row.flags & TASK_YIELDS)
+            suspended++;
+        if (is_resumed(task) && !task->row.stop)
+            resumed++;
     }
     if (suspended)
         base_format(to, capacity, "%u of %u tasks suspended in memory; `job resume` continues them", suspended,

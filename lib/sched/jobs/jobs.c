@@ -48,8 +48,9 @@ void job_finish_if_done(struct sched *s, struct sched_job *job)
     store_job(s, job);
     kept_collect(s, job);
     s->finishes++;
-    s->garbage += job->spec.movable || sched_item_next(&job->spec, SCHED_FILE, NULL) ||
-                  sched_item_next(&job->spec, SCHED_IMAGE, NULL);
+    if (job->spec.movable || sched_item_next(&job->spec, SCHED_FILE, NULL) ||
+        sched_item_next(&job->spec, SCHED_IMAGE, NULL))
+        s->garbage++;
     s->dependency_news = s->archive_news = true;
 }
 
@@ -144,7 +145,8 @@ void sched_scale(struct sched *s, struct sched_job *job, uint32_t count, char re
         return;
     s->dependency_news |= job->follows_ranks;
     job->count = count;
-    job->next_rank = job->next_rank < count ? job->next_rank : count;
+    if (job->next_rank >= count)
+        job->next_rank = count;
     job->progress_ms = s->now_ms;
     store_job(s, job);
     trim(s, job);
@@ -155,7 +157,8 @@ static void fail_missing_tasks(struct sched_job *job)
 {
     uint32_t known = job->succeeded + job->failed + job->requeued;
     for (const struct sched_task *task = job->tasks; task; task = task->next)
-        known += task->row.state != TASK_ENDED && task->row.rank < job->next_rank && task != job->successor;
+        if (task->row.state != TASK_ENDED && task->row.rank < job->next_rank && task != job->successor)
+            known++;
     if (!job->finished && !job->stopped && known < job->next_rank) {
         job->failed += job->next_rank - known;
         job->ended_below = job->next_rank;
@@ -167,8 +170,8 @@ void sched_loaded(struct sched *s)
     parts_collect(s);
     for (uint32_t i = 0; i < s->job_count; i++) {
         /* The previous scheduler may have ended before it removed the inputs. */
-        s->garbage +=
-            s->jobs[i]->finished && (s->jobs[i]->spec.movable || sched_item_next(&s->jobs[i]->spec, SCHED_FILE, NULL));
+        if (s->jobs[i]->finished && (s->jobs[i]->spec.movable || sched_item_next(&s->jobs[i]->spec, SCHED_FILE, NULL)))
+            s->garbage++;
         fail_missing_tasks(s->jobs[i]);
         trim(s, s->jobs[i]);
         kept_collect(s, s->jobs[i]);
@@ -228,8 +231,12 @@ void sched_collect(struct sched *s, uint32_t keep)
             break;
         sched_remove(s, job);
     }
-    for (struct sched_job *job; parts_are_crowded(s) && (job = first_finished(s, true));)
+    while (parts_are_crowded(s)) {
+        struct sched_job *job = first_finished(s, true);
+        if (!job)
+            break;
         sched_remove(s, job);
+    }
     parts_collect(s);
 }
 

@@ -71,7 +71,8 @@ static void tell(struct sched *s, const struct sched_job *job, enum mail_type ty
     base_format(list, sizeof list, "%s", given ? given : "");
     notice.type = (uint16_t)type;
     for (char *recipient = list, *comma; recipient; recipient = comma ? comma + 1 : NULL) {
-        if ((comma = strchr(recipient, ',')))
+        comma = strchr(recipient, ',');
+        if (comma)
             *comma = 0;
         notice.recipient = recipient;
         notice_queue(s, job->owner, notice);

@@ -134,7 +134,9 @@ struct sched_job *sched_restore(struct sched *s, const struct job_summary *past,
 static bool may_retry(const struct sched *s, const struct sched_job *job, char refusal[JOB_TEXT_MAX + 1])
 {
     const struct sched_job *same = job->finished ? job_with_same_name(s, &job->spec) : NULL;
-    const struct job_partition_row *closed;
+    const struct job_partition_row *closed = NULL;
+    if (job->finished && !job->damage && partitions_exist(s, job->partition))
+        closed = partition_closed_to(s, job->partition, cluster_user(job->spec.classes));
     if (!level_allows(s, "`job retry`", refusal))
         return false;
     const struct sched_job *cause = job->failed_dependency ? sched_find(s, job->failed_dependency) : NULL;
@@ -153,7 +155,7 @@ static bool may_retry(const struct sched *s, const struct sched_job *job, char r
         REFUSE(refusal, "it has not finished on all its nodes");
     else if (!partitions_exist(s, job->partition))
         REFUSE(refusal, "its partition, %s, has been removed; submit it again", job->partition);
-    else if (job->finished && (closed = partition_closed_to(s, job->partition, cluster_user(job->spec.classes))))
+    else if (closed)
         REFUSE(refusal, "its partition, %s, is no longer open to its owner; submit it again", closed->name);
     else if (same)
         REFUSE(refusal, "job %llu is named %s and has not finished", (unsigned long long)same->id, same->name);
@@ -180,7 +182,8 @@ static void count_as_pending(struct sched *s, struct sched_job *job)
 {
     reopen_job(s, job);
     job->failed--;
-    job->lost = job->lost < job->failed ? job->lost : job->failed;
+    if (job->lost >= job->failed)
+        job->lost = job->failed;
 }
 
 static bool has_failed(const struct sched_task *task)
@@ -197,8 +200,11 @@ static void retry_allocation(struct sched *s, struct sched_job *job)
         struct sched_task *task = task_find(job, rank);
         const bool has_row = task != NULL;
         reopen_job(s, job);
-        if (!has_row && !(task = task_add(s, job, rank)))
-            return;
+        if (!has_row) {
+            task = task_add(s, job, rank);
+            if (!task)
+                return;
+        }
         if (job->succeeded)
             job->succeeded--;
         else
@@ -231,11 +237,13 @@ uint32_t sched_retry(struct sched *s, struct sched_job *job, uint32_t first, con
         return job->waiting;
     }
     for (const struct sched_task *task = job->tasks; task; task = task->next)
-        with_rows += has_failed(task);
+        if (has_failed(task))
+            with_rows++;
     for (uint32_t n = 0; n < JOB_RETRY_RANKS && first + n < job->next_rank && job->failed > with_rows; n++) {
         if (!bit_is_set(bits, n) || task_find(job, first + n) || retry_has(job, first + n))
             continue;
-        if (!(retry = retry_at(s, job, first)))
+        retry = retry_at(s, job, first);
+        if (!retry)
             return 0;
         retry->bits[n / 8] |= (uint8_t)(1u << n % 8);
         job->requeued++;
@@ -247,7 +255,8 @@ uint32_t sched_retry(struct sched *s, struct sched_job *job, uint32_t first, con
         uint32_t n = task->row.rank - first;
         if (n >= JOB_RETRY_RANKS || !bit_is_set(bits, n) || !has_failed(task))
             continue;
-        job->lost -= job->lost && task->row.cause == EXIT_NODE_LOST;
+        if (job->lost && task->row.cause == EXIT_NODE_LOST)
+            job->lost--;
         count_as_pending(s, job);
         task->failures = task->evictions = 0;
         task->due_ms = s->now_ms;

@@ -60,7 +60,8 @@ static void demand_of_replacement(const struct sched *s, const struct sched_task
     demand_of(s, &task->job->spec, task->job, demand);
     demand->limited = (struct node_set){0};
     EACH_INDEX_OF (i, &s->known)
-        demand->extra_slots[i] += may_overlap(task->job) && task_is_ready(task);
+        if (may_overlap(task->job) && task_is_ready(task))
+            demand->extra_slots[i]++;
 }
 
 static bool start_successor(struct sched *s, const struct sched_task *replaced, struct sched_demand *demand)
@@ -165,9 +166,12 @@ static void roll(struct sched *s, struct sched_job *job)
     for (struct sched_task *task = job->tasks; task; task = task->next) {
         if (is_outdated(task) && task->row.state == TASK_RUNNING && !task_is_ready(task) && !in_flight)
             task_request_stop(s, task, TASK_STOP_UPDATE); /* it serves nobody */
-        outdated += is_outdated(task);
-        ready += task_is_ready(task) && task != job->successor;
-        next = !next && is_outdated(task) && !task->row.stop ? task : next;
+        if (is_outdated(task))
+            outdated++;
+        if (task_is_ready(task) && task != job->successor)
+            ready++;
+        if (!next && is_outdated(task) && !task->row.stop)
+            next = task;
         in_flight |=
             is_outdated(task) ? task->row.stop != TASK_STOP_NONE : task_is_allocated(task) && !is_settled(s, task);
     }
@@ -199,8 +203,10 @@ static void count_serving(const struct sched *s, struct sched_job *job)
 {
     job->serving = 0;
     for (const struct sched_task *task = job->tasks; task; task = task->next)
-        job->serving += task_is_ready(task) && task != job->successor;
-    job->serving += !job->serving;
+        if (task_is_ready(task) && task != job->successor)
+            job->serving++;
+    if (!job->serving)
+        job->serving++;
     job->step_ms = s->now_ms;
 }
 
@@ -253,7 +259,8 @@ void sched_update(struct sched *s, struct sched_job *job, const struct sched_spe
     spec.movable = job->spec.movable;
     spec.hold = job->spec.hold;
     spec.missed_deadline_s = 0;
-    spec.overlap = spec.overlap ? spec.overlap : job->spec.overlap;
+    if (!spec.overlap)
+        spec.overlap = job->spec.overlap;
     spec.version = job->versions;
     do
         spec.version = (spec.version + 1) & UINT16_MAX;
@@ -263,7 +270,8 @@ void sched_update(struct sched *s, struct sched_job *job, const struct sched_spe
         !spec_can_be_stored(s, &full.spec, NULL, refusal))
         return;
     count_serving(s, job);
-    if (!(job->previous = version_of(s, &full.spec)))
+    job->previous = version_of(s, &full.spec);
+    if (!job->previous)
         return;
     parts_share(s, job->previous, job->current);
     job->versions = (uint16_t)spec.version;

@@ -15,7 +15,8 @@ void task_place(struct sched *s, struct sched_task *task, uint32_t node, uint32_
     ASSERT(row->state == TASK_WAITING && s->fences[node - 1]);
     ASSERT(!task->job->stopped && !task->job->finished && !task->job->suspended);
     ASSERT(allocation <= task->job->allocations);
-    row->cause = row->node ? row->cause : EXIT_RUNNING; /* it has had no attempt */
+    if (!row->node)
+        row->cause = EXIT_RUNNING; /* it has had no attempt */
     row->node = node;
     row->fence = s->fences[node - 1];
     row->beside = (uint16_t)s->nodes[node - 1].tasks;
@@ -47,7 +48,8 @@ void task_allocate_unstored(struct sched *s, struct sched_task *task, uint32_t n
         mail_task_begins(s, task);
     task_place(s, task, node, ++task->job->allocations);
     task->row.flags |= continues ? TASK_RESUMING : 0;
-    task->row.attempt += !continues;
+    if (!continues)
+        task->row.attempt++;
 }
 
 void task_allocate(struct sched *s, struct sched_task *task, uint32_t node)
@@ -102,7 +104,8 @@ static void fail(struct sched *s, struct sched_task *task)
 {
     task->job->failed++;
     s->dependency_news = true;
-    task->job->lost += task->row.cause == EXIT_NODE_LOST;
+    if (task->row.cause == EXIT_NODE_LOST)
+        task->job->lost++;
     retire(s, task, true);
 }
 

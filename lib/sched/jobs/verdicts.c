@@ -100,9 +100,12 @@ uint64_t verdicts_check(struct sched *s, struct sched_job *job)
             *verdict = reach_verdict(s, job, item, &v);
             has_news |= *verdict != DEPENDENCY_OPEN;
         }
-        open = *verdict == DEPENDENCY_OPEN ? id : open;
-        met = *verdict == DEPENDENCY_MET ? id : met;
-        never = *verdict == DEPENDENCY_NEVER ? id : never;
+        if (*verdict == DEPENDENCY_OPEN)
+            open = id;
+        if (*verdict == DEPENDENCY_MET)
+            met = id;
+        if (*verdict == DEPENDENCY_NEVER)
+            never = id;
     }
     ASSERT(!*verdict);
     if (has_news)

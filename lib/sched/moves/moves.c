@@ -166,7 +166,8 @@ bool moves_continue(struct sched *s, struct sched_task *task, uint64_t *delay_ms
     const bool is_evicted =
         has_journal && moves_is_wanted(task) && ran_out_of_node_memory(row); /* it may be queued again */
     if ((!continues || !resumes) && !is_evicted) {
-        s->garbage += move->checkpoint != 0;
+        if (move->checkpoint != 0)
+            s->garbage++;
         moves_forget(move);
     }
     return continues;
@@ -207,10 +208,12 @@ static err_t note_resuming(struct sched_task *task, uint64_t checkpoint)
     if (checkpoint != move->checkpoint)
         moves_forget(move);
     task->row.flags &= (uint8_t)~TASK_RESUMING;
-    task->row.attempt += !checkpoint;
+    if (!checkpoint)
+        task->row.attempt++;
     reach_go_back(task->move, checkpoint);
     move->checkpoint = checkpoint;
-    move->moves += checkpoint != 0;
+    if (checkpoint != 0)
+        move->moves++;
     move->exact = move->refused = false;
     move->reason[0] = 0;
     return E_OK;

@@ -48,8 +48,10 @@ static struct node_set drain_nodes(const struct sched *s, struct sched_node *lat
                                    uint32_t count)
 {
     struct node_set drained = {0};
-    for (uint32_t node, room = sched_total_room(later, demand);
-         room < count && (node = node_to_drain(s, later, demand));) {
+    for (uint32_t room = sched_total_room(later, demand); room < count;) {
+        const uint32_t node = node_to_drain(s, later, demand);
+        if (!node)
+            break;
         room += sched_room(&s->lasting[node - 1], demand) - sched_room(&later[node - 1], demand);
         later[node - 1] = s->lasting[node - 1];
         node_set_add(&drained, node);
@@ -80,7 +82,8 @@ static void keep(struct sched *s, struct sched_job *job, const struct sched_node
     struct sched_reservations *r = &s->reservations;
     ASSERT(!node_set_overlaps(&r->nodes.all, nodes));
     growing_set_add(&r->nodes, nodes);
-    r->last_ms = until_ms > r->last_ms ? until_ms : r->last_ms;
+    if (until_ms > r->last_ms)
+        r->last_ms = until_ms;
     job->keeps_turn |= !node_set_is_empty(nodes);
     EACH_INDEX_OF (i, nodes) {
         r->later[i] = later[i];

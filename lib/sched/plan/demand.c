@@ -56,9 +56,11 @@ static void add_to_load(const struct sched *s, struct sched_load *load, const st
     else
         load->expected_bytes +=
             task->memory_bytes > estimate || (is_service && task->memory_bytes) ? task->memory_bytes : estimate;
-    load->unreserved += !reserved && !is_service;
+    if (!reserved && !is_service)
+        load->unreserved++;
     const uint64_t end_ms = is_service ? 0 : task_latest_end(s, task);
-    load->busy_until_ms = end_ms > load->busy_until_ms ? end_ms : load->busy_until_ms;
+    if (end_ms > load->busy_until_ms)
+        load->busy_until_ms = end_ms;
 }
 
 void loads_derive(struct sched *s)
@@ -192,7 +194,8 @@ void learn_from(const struct sched *s, const struct sched_task *task)
         *on = (struct sched_node_experience){.has_succeeded = true};
     } else {
         job->experience.until_ms = s->now_ms + SET_ASIDE_MS;
-        on->failures += on->failures < UINT8_MAX;
+        if (on->failures < UINT8_MAX)
+            on->failures++;
     }
 }
 

@@ -16,12 +16,16 @@ static struct gang survey(const struct sched_job *job)
 {
     struct gang g = {0};
     for (const struct sched_task *task = job->tasks; task; task = task->next) {
-        g.attempt = task->row.attempt > g.attempt ? task->row.attempt : g.attempt;
-        g.failures = task->failures > g.failures ? task->failures : g.failures;
+        if (task->row.attempt > g.attempt)
+            g.attempt = task->row.attempt;
+        if (task->failures > g.failures)
+            g.failures = task->failures;
         if (task->row.state != TASK_WAITING)
             continue;
-        g.waiting_attempt = task->row.attempt > g.waiting_attempt ? task->row.attempt : g.waiting_attempt;
-        g.due_ms = task->due_ms > g.due_ms ? task->due_ms : g.due_ms;
+        if (task->row.attempt > g.waiting_attempt)
+            g.waiting_attempt = task->row.attempt;
+        if (task->due_ms > g.due_ms)
+            g.due_ms = task->due_ms;
     }
     return g;
 }
@@ -116,7 +120,8 @@ uint32_t gang_start(struct sched *s, struct sched_job *job, struct sched_demand 
     if (job->failed || (continues && job->waiting && g.waiting_attempt == g.attempt))
         return 0;
     if (g.due_ms > s->now_ms) {
-        s->due_ms = g.due_ms < s->due_ms ? g.due_ms : s->due_ms;
+        if (g.due_ms < s->due_ms)
+            s->due_ms = g.due_ms;
         return 0;
     }
     if (gang_capacity(s, job, demand) < job_pending(job)) {
@@ -129,9 +134,14 @@ uint32_t gang_start(struct sched *s, struct sched_job *job, struct sched_demand 
         if (task && task->row.state != TASK_WAITING)
             continue;
         uint32_t node = ranking_choose(s, &ranking, job);
-        if (!node || (!task && !(task = task_add(s, job, rank))))
+        if (!node)
             break;
-        job->next_rank = rank < job->next_rank ? job->next_rank : rank + 1;
+        if (!task)
+            task = task_add(s, job, rank);
+        if (!task)
+            break;
+        if (rank >= job->next_rank)
+            job->next_rank = rank + 1;
         task->row.attempt = g.attempt - continues;
         task->failures = g.failures;
         task_allocate(s, task, node);

@@ -75,7 +75,8 @@ static uint64_t keepers(const struct sched_job *job)
         return 0;
     for (const struct sched_task *task = job->tasks; task; task = task->next) {
         const bool restarts = job_is_service(job) && task->row.state == TASK_WAITING && task->row.node;
-        count += restarts || (task_is_saved(task) && task->move->target);
+        if (restarts || (task_is_saved(task) && task->move->target))
+            count++;
     }
     return holders(job, count);
 }
@@ -165,7 +166,8 @@ static void outlook_add(struct outlook *outlook, const struct sched *s, const st
     uint32_t remaining = 0;
     for (const struct sched_task *task = job->tasks; task; task = task->next) {
         const uint64_t end_ms = task_is_allocated(task) ? task_latest_end(s, task) : 0;
-        remaining += end_ms > at_ms;
+        if (end_ms > at_ms)
+            remaining++;
         if (end_ms > at_ms)
             outlook->next_ms = smaller(outlook->next_ms, end_ms);
         else
@@ -206,7 +208,8 @@ static uint32_t unclaimed_count(const struct sched *s, const struct needs *needs
     uint32_t count = 0;
     EACH_NEED(need, needs)
     {
-        count += !s->licenses[need->index].pass.claimant;
+        if (!s->licenses[need->index].pass.claimant)
+            count++;
     }
     return count;
 }

@@ -99,7 +99,8 @@ static void decay(struct sched_owner *owner, uint64_t elapsed_ms)
     const uint64_t used = owner->used_ms / elapsed_ms, before = owner->recent;
     for (uint64_t i = 0; i < elapsed_ms / MINUTE_MS && i < MINUTES_MAX && (used || owner->recent); i++) {
         owner->recent = owner->recent - owner->recent / MILLION * MINUTE_WEIGHT + used * MINUTE_WEIGHT;
-        owner->recent = !used && owner->recent < MILLION ? 0 : owner->recent;
+        if (!used && owner->recent < MILLION)
+            owner->recent = 0;
     }
     owner->used_ms = 0;
     owner->has_changed |= owner->recent != before;
@@ -111,7 +112,8 @@ void owners_charge(struct sched *s)
         s->charged_ms = s->decayed_ms = s->now_ms;
     const uint64_t passed_ms = s->now_ms - s->charged_ms, elapsed_ms = s->now_ms - s->decayed_ms;
     s->charged_ms = s->now_ms;
-    s->decayed_ms = elapsed_ms >= MINUTE_MS ? s->now_ms : s->decayed_ms;
+    if (elapsed_ms >= MINUTE_MS)
+        s->decayed_ms = s->now_ms;
     for (struct sched_owner *owner = s->owners; owner; owner = owner->next) {
         owner->used_ms += owner->used * passed_ms;
         owner->cpu_rest += owner->millicores * passed_ms;
@@ -141,7 +143,8 @@ static uint64_t limit_of(const struct sched *s, const struct sched_owner *owner,
 {
     uint64_t value = owner ? owner->limits[limit] : 0;
     const struct sched_owner *standard = !value && user_is_account(user) ? owner_find(s, JOB_OWNER_DEFAULT) : NULL;
-    value = standard ? standard->limits[limit] : value;
+    if (standard)
+        value = standard->limits[limit];
     return value == JOB_UNLIMITED ? 0 : value;
 }
 
@@ -191,7 +194,8 @@ bool owner_may_submit(const struct sched *s, uint32_t user, char refusal[JOB_TEX
     const uint64_t most = owner_limit(s, user, JOB_LIMIT_JOBS);
     uint32_t count = 0;
     for (uint32_t i = 0; most && i < s->queue_count; i++)
-        count += s->queue[i]->owner->user == user;
+        if (s->queue[i]->owner->user == user)
+            count++;
     if (most && count >= most)
         REFUSE(refusal, "you are at your limit of %llu unfinished jobs; see `job limits`", (unsigned long long)most);
     return !most || count < most;
@@ -208,7 +212,8 @@ void sched_set_limits(struct sched *s, uint32_t user, uint32_t which, const uint
     if (!owner)
         return;
     for (uint32_t i = 0; i < JOB_LIMITS; i++)
-        owner->limits[i] = which >> i & 1 ? limits[i] : owner->limits[i];
+        if (which >> i & 1)
+            owner->limits[i] = limits[i];
     store_owner(s, owner);
 }
 

@@ -220,7 +220,8 @@ void sched_reserve(struct sched_node *node, const struct sched_spec *spec)
     node->tasks++;
     node->memory_reserved += memory_on(node, spec);
     node->millicores_reserved += millicores_on(node, spec);
-    node->slots_used += !spec->millicores;
+    if (!spec->millicores)
+        node->slots_used++;
     node->scratch_reserved_mib += spec->scratch_mib;
 }
 
@@ -234,7 +235,8 @@ void sched_release(struct sched_node *node, const struct sched_spec *spec)
         node->memory_reserved -= memory_on(node, spec);
         node->millicores_reserved -= millicores_on(node, spec);
     }
-    node->slots_used -= !spec->millicores;
+    if (!spec->millicores)
+        node->slots_used--;
     ASSERT(node->scratch_reserved_mib >= spec->scratch_mib);
     node->scratch_reserved_mib -= spec->scratch_mib;
 }
@@ -252,14 +254,17 @@ bool sched_never_fits(const struct sched_node *nodes, const struct node_set *amo
         if (!node->node)
             continue;
         enum sched_verdict verdict = sched_fit(node, &demand);
-        if (verdict == SCHED_CONSTRAINT)
+        if (verdict == SCHED_CONSTRAINT) {
             constraint = unmet_constraint(node, spec);
-        else if (verdict == SCHED_SMALL_MEMORY)
-            memory = node->memory_bytes > memory ? node->memory_bytes : memory;
-        else if (verdict == SCHED_SMALL_CPU)
-            millicores = node->millicores > millicores ? node->millicores : millicores;
-        else
+        } else if (verdict == SCHED_SMALL_MEMORY) {
+            if (node->memory_bytes > memory)
+                memory = node->memory_bytes;
+        } else if (verdict == SCHED_SMALL_CPU) {
+            if (node->millicores > millicores)
+                millicores = node->millicores;
+        } else {
             return false;
+        }
     }
     if (millicores)
         base_format(why, JOB_TEXT_MAX + 1, "a task needs %u.%02u CPUs, and the largest eligible node has %u",

@@ -50,8 +50,10 @@ static void supply_add(struct supply *supply, const struct sched_node *node, con
     const uint64_t bytes = left_of(node->memory_bytes, node->memory_reserved, later->memory_reserved);
     supply->millicores += millicores;
     supply->memory_bytes += bytes;
-    supply->most_millicores = millicores > supply->most_millicores ? millicores : supply->most_millicores;
-    supply->most_memory_bytes = bytes > supply->most_memory_bytes ? bytes : supply->most_memory_bytes;
+    if (millicores > supply->most_millicores)
+        supply->most_millicores = millicores;
+    if (bytes > supply->most_memory_bytes)
+        supply->most_memory_bytes = bytes;
 }
 
 static void measure_supply(const struct sched *s, struct pass *pass)
@@ -258,7 +260,10 @@ static void plan_jobs(struct sched *s)
     if (s->has_licenses)
         licenses_begin_pass(s);
     shares_begin(s, &pass.shares);
-    for (struct sched_share *share; (share = shares_next(&pass.shares, &alone));) {
+    for (;;) {
+        struct sched_share *share = shares_next(&pass.shares, &alone);
+        if (!share)
+            break;
         const uint32_t before = share->job->allocated;
         const bool may_have_more = plan_job(s, &pass, share, alone ? UINT32_MAX : 1);
         share_advance(s, share, share->job->allocated != before, may_have_more);

@@ -55,7 +55,10 @@ static bool frees(const struct sched_task *task, enum sched_verdict shortage)
 /* Stops tasks until one of the job's fits: the lowest priority first, and among those the newest. */
 static void evict(struct sched *s, struct sched_node *node, const struct sched_demand *demand)
 {
-    for (enum sched_verdict shortage; (shortage = sched_fit(node, demand)) != SCHED_FITS;) {
+    for (;;) {
+        const enum sched_verdict shortage = sched_fit(node, demand);
+        if (shortage == SCHED_FITS)
+            break;
         struct sched_task *victim = NULL;
         for (struct sched_task *task = s->on_node[node->node - 1]; task; task = task->next_on_node)
             if (is_victim(task, demand->spec) && frees(task, shortage) &&

@@ -19,7 +19,9 @@ static uint32_t capacity_for(struct sched *s, const struct sched_job *job, const
 {
     struct sched_demand demand;
     demand_of(s, spec, job, &demand);
-    return spec->mpi ? gang_capacity(s, job, &demand) : sched_total_room(s->nodes, &demand);
+    if (spec->mpi)
+        return gang_capacity(s, job, &demand);
+    return sched_total_room(s->nodes, &demand);
 }
 
 static bool starts_with_limit(struct sched *s, const struct sched_job *job, uint64_t timeout_ms)
@@ -83,8 +85,10 @@ static void drop_last_rank(struct sched *s, struct sched_job *job)
 {
     struct sched_task *first = job->tasks, *last = task_find(job, job->next_rank - 1);
     ASSERT(last && last != first && last->row.state == TASK_WAITING);
-    first->failures = last->failures > first->failures ? last->failures : first->failures;
-    first->due_ms = last->due_ms > first->due_ms ? last->due_ms : first->due_ms;
+    if (last->failures > first->failures)
+        first->failures = last->failures;
+    if (last->due_ms > first->due_ms)
+        first->due_ms = last->due_ms;
     store_task(s, first);
     job->next_rank--;
     erase_task(s, last);

@@ -80,7 +80,10 @@ uint32_t fill_nodes(const struct sched *s, struct sched_node *nodes, struct sche
 {
     struct ranking ranking = {.nodes = nodes, .demand = demand};
     uint32_t placed = 0;
-    for (uint32_t node; placed < count && (node = next_best(s, &ranking, 0)); placed++) {
+    for (; placed < count; placed++) {
+        const uint32_t node = next_best(s, &ranking, 0);
+        if (!node)
+            break;
         sched_reserve(&nodes[node - 1], demand->spec);
         demand->own[node - 1]++;
     }

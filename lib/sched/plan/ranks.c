@@ -38,8 +38,11 @@ bool version_index_runs(struct sched *s, struct sched_version *version)
         for (const char *at = item; at; at = strchr(at + 1, ','))
             count++;
     }
-    if (!count || !(version->runs = state_allocate(s, count * sizeof *version->runs)))
-        return !count;
+    if (!count)
+        return true;
+    version->runs = state_allocate(s, count * sizeof *version->runs);
+    if (!version->runs)
+        return false;
     for (enum job_rank_setting setting = 0; setting < JOB_RANK_SETTINGS; setting++) {
         const char *text = sched_runs_of(&version->spec, setting);
         for (struct sched_run run = {0}; sched_run_next(&text, &run);)
@@ -55,8 +58,10 @@ void rank_adjust(const struct sched_job *job, const struct sched_version *starte
 {
     const uint64_t memory_bytes = rank_value(started, JOB_RANK_MEMORY, rank);
     const uint64_t timeout_ms = rank_value(job->current, JOB_RANK_TIMEOUT, rank);
-    spec->memory_bytes = memory_bytes ? memory_bytes : spec->memory_bytes;
-    spec->timeout_ms = timeout_ms ? timeout_ms : spec->timeout_ms;
+    if (memory_bytes)
+        spec->memory_bytes = memory_bytes;
+    if (timeout_ms)
+        spec->timeout_ms = timeout_ms;
 }
 
 bool rank_has_demand(const struct sched_job *job, uint32_t rank, const struct sched_demand *demand)
@@ -99,15 +104,18 @@ bool ranks_stay_in_reach(const struct sched_job *job, const struct sched_spec *c
         for (uint32_t rank = run.ranks.first; rank <= run.ranks.last && rank < job->count; rank += run.ranks.step) {
             if (rank < next)
                 continue;
-            passed = rank > next ? held : passed;
+            if (rank > next)
+                passed = held;
             held++;
             next = rank + 1;
         }
     }
-    passed = next < job->count ? held : passed;
+    if (next < job->count)
+        passed = held;
     struct sched_rank_walk ranks = sched_rank_walk(changed);
     for (const struct sched_task *task = passed ? job->tasks : NULL; task; task = task->next)
-        passed += task->row.state == TASK_WAITING && sched_rank_walk_to(&ranks, task->row.rank).hold;
+        if (task->row.state == TASK_WAITING && sched_rank_walk_to(&ranks, task->row.rank).hold)
+            passed++;
     if (passed > GATED_ROWS_MAX)
         REFUSE(refusal,
                "a rank would have to pass %u held ranks, and the limit is %u; release earlier ranks or hold the later "
@@ -159,7 +167,8 @@ void ranks_review(const struct sched *s, struct sched_job *job)
         return;
     job->ranks = (struct sched_ranks){.next = job->spec, .first_gated = job->next_rank};
     uint32_t next = review_rows(s, job, &has_work);
-    next = next == NO_RANK ? ranks_next_open(s, job) : next;
+    if (next == NO_RANK)
+        next = ranks_next_open(s, job);
     if (next != NO_RANK)
         rank_adjust(job, job->current, next, &job->ranks.next);
     else if (!has_work)

@@ -46,7 +46,8 @@ static uint32_t start_waiting(struct sched *s, struct sched_job *job, struct sch
         if (!is_its_turn(s, task, demand))
             continue;
         if (task->due_ms > s->now_ms) {
-            s->due_ms = task->due_ms < s->due_ms ? task->due_ms : s->due_ms;
+            if (task->due_ms < s->due_ms)
+                s->due_ms = task->due_ms;
             continue;
         }
         uint32_t node = unplaced ? 0 : choose_node_again(s, task, demand);
@@ -68,7 +69,10 @@ static uint32_t start_waiting(struct sched *s, struct sched_job *job, struct sch
 static bool has_next_rank(struct sched *s, struct sched_job *job)
 {
     struct sched_task *task;
-    while ((task = task_find(job, job->next_rank)) && task->row.state == TASK_ENDED) {
+    for (;;) {
+        task = task_find(job, job->next_rank);
+        if (!task || task->row.state != TASK_ENDED)
+            break;
         job->next_rank++;
         task_give_up(s, task, TASK_STOP_RANK);
     }

@@ -44,11 +44,13 @@ static struct ending pop(struct timeline *t)
 {
     const struct ending first = t->endings[0], last = t->endings[--t->count];
     uint32_t i = 0;
-    for (uint32_t child; (child = 2 * i + 1) < t->count; i = child) {
-        child += child + 1 < t->count && t->endings[child + 1].ms < t->endings[child].ms;
+    for (uint32_t child = 2 * i + 1; child < t->count; child = 2 * i + 1) {
+        if (child + 1 < t->count && t->endings[child + 1].ms < t->endings[child].ms)
+            child++;
         if (t->endings[child].ms >= last.ms)
             break;
         t->endings[i] = t->endings[child];
+        i = child;
     }
     t->endings[i] = last;
     return first;
@@ -61,7 +63,8 @@ bool timeline_begin(struct sched *s, struct timeline *t, struct sched_node *node
         .nodes = nodes_copy(s, nodes), .now_ms = s->now_ms, .horizon_ms = NEVER_MS, .capacity = spare};
     EACH_INDEX_OF (i, &s->known)
         for (const struct sched_task *task = s->on_node[i]; task; task = task->next_on_node)
-            t->capacity += task_latest_end(s, task) != NEVER_MS;
+            if (task_latest_end(s, task) != NEVER_MS)
+                t->capacity++;
     if (!t->capacity)
         return true;
     t->endings = s->host.allocate(t->capacity * sizeof *t->endings);

@@ -45,7 +45,10 @@ static bool forecast_job(struct sched *s, struct timeline *t, struct sched_job *
             return false;
         if (!job->expected_ms)
             job->expected_ms = t->now_ms + 1;
-        for (uint32_t n = 0; left && (n = node_set_next(&s->known, n));) {
+        for (uint32_t n = 0; left;) {
+            n = node_set_next(&s->known, n);
+            if (!n)
+                break;
             const uint32_t room = sched_room(&t->nodes[n - 1], &demand), count = room < left ? room : left;
             if (count && (++*starts > FORECAST_STARTS || !timeline_start(t, n, demand.spec, count)))
                 return false;

@@ -80,14 +80,17 @@ bool windows_await(const struct sched *s, struct timeline *t, struct sched_deman
 {
     const struct node_set closed = demand->closed;
     uint64_t last_end_ms = t->now_ms;
-    for (uint64_t at_s = s->now_s + (t->now_ms - s->now_ms) / 1000; at_s != NEVER_S; t->now_ms = t->horizon_ms) {
+    uint64_t at_s = s->now_s + (t->now_ms - s->now_ms) / 1000;
+    while (at_s != NEVER_S) { /* each pass covers a stretch in which the same nodes are closed */
         const uint32_t endings = t->count;
         demand->closed = windows_closed(s, demand->spec, at_s);
         at_s = next_change(s, demand->spec, at_s);
         t->horizon_ms = at_s == NEVER_S ? NEVER_MS : s->now_ms + (at_s - s->now_s) * 1000;
         if (timeline_await(t, demand, count))
             return true;
-        last_end_ms = t->count < endings ? t->now_ms : last_end_ms;
+        if (t->count < endings)
+            last_end_ms = t->now_ms;
+        t->now_ms = t->horizon_ms;
     }
     demand->closed = closed;
     t->now_ms = last_end_ms;
@@ -155,7 +158,10 @@ bool windows_keep_out(struct sched *s, const struct sched_job *job, uint64_t *un
     if (!obstacle_of(s, &demand) || fits_eventually(s, &demand, job_width(job)))
         return false;
     *until_s = 0;
-    for (uint64_t at_s = s->now_s; !*until_s && (at_s = next_change(s, demand.spec, at_s)) != NEVER_S;) {
+    for (uint64_t at_s = s->now_s; !*until_s;) {
+        at_s = next_change(s, demand.spec, at_s);
+        if (at_s == NEVER_S)
+            break;
         demand.closed = windows_closed(s, demand.spec, at_s);
         *until_s = fits_eventually(s, &demand, job_width(job)) ? at_s : 0;
     }
@@ -196,7 +202,8 @@ static bool is_valid(const struct sched_window *window, char refusal[JOB_TEXT_MA
 static void define(struct sched *s, uint32_t slot, const struct sched_window *window)
 {
     s->windows[slot] = *window;
-    s->window_slots = slot < s->window_slots ? s->window_slots : slot + 1;
+    if (slot >= s->window_slots)
+        s->window_slots = slot + 1;
     (void)windows_review(s);
 }
 
@@ -238,7 +245,8 @@ static uint32_t slot_for(const struct sched *s, const char *name)
     for (uint32_t slot = JOB_WINDOWS_MAX; slot--;) {
         if (strcmp(s->windows[slot].name, name) == 0)
             return slot;
-        unused = is_planned(&s->windows[slot], s->now_s) ? unused : slot;
+        if (!is_planned(&s->windows[slot], s->now_s))
+            unused = slot;
     }
     return unused;
 }
@@ -273,7 +281,8 @@ static uint32_t overrunning_tasks(const struct sched *s, const struct sched_wind
     uint32_t count = 0;
     EACH_NODE_OF (n, &s->known)
         for (const struct sched_task *t = has_node(window, n) ? s->on_node[n - 1] : NULL; t; t = t->next_on_node)
-            count += window->start_s <= s->now_s || (!spec_can_leave(&t->job->spec) && may_overrun(s, window, t));
+            if (window->start_s <= s->now_s || (!spec_can_leave(&t->job->spec) && may_overrun(s, window, t)))
+                count++;
     return count;
 }
 

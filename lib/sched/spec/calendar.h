@@ -20,8 +20,12 @@ static inline struct date date_of(uint64_t days)
             days -= 365 + leap;
             continue;
         }
-        for (uint32_t length; days >= (length = lengths[month] + (month == 1 ? leap : 0)); month++)
+        for (;; month++) {
+            const uint32_t length = lengths[month] + (month == 1 ? leap : 0);
+            if (days < length)
+                break;
             days -= length;
+        }
         return (struct date){year, month + 1, (uint32_t)days + 1};
     }
 }

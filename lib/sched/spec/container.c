@@ -61,8 +61,11 @@ const char *sched_volume_read(const char *text, struct sched_volume *v)
         if ((uint8_t)*at < ' ' || *at == 0x7f)
             return "it contains a control character";
     const char *why = read_path(&text, v->source);
-    text += *text == ':';
-    if (why || (why = read_path(&text, v->target)))
+    if (*text == ':')
+        text++;
+    if (!why)
+        why = read_path(&text, v->target);
+    if (why)
         return why;
     v->is_read_only = strcmp(text, ":ro") == 0;
     if (*text && !v->is_read_only && strcmp(text, ":rw") != 0)

@@ -39,8 +39,11 @@ struct sched_dependency sched_dependency_of(const char *item)
 
 const char *sched_dependency_next(const struct sched_spec *spec, const char *item)
 {
-    while ((item = sched_item_next(spec, 0, item)) && !sched_tag_is_dependency(sched_item_tag(item)))
-        continue;
+    for (;;) {
+        item = sched_item_next(spec, 0, item);
+        if (!item || sched_tag_is_dependency(sched_item_tag(item)))
+            break;
+    }
     return item;
 }
 
@@ -66,7 +69,7 @@ enum sched_dependency_verdict sched_verdict_at_end(char tag, bool has_failed)
 
 bool sched_needs_verdicts(const struct sched_spec *spec)
 {
-    for (const char *item = NULL; (item = sched_dependency_next(spec, item));)
+    for (const char *item = sched_dependency_next(spec, NULL); item; item = sched_dependency_next(spec, item))
         if (spec->after_either || strchr(item, ':') || strchr(item, '+'))
             return true;
     return false;
@@ -78,7 +81,7 @@ void sched_verdicts_read(const struct sched_spec *spec, struct sched_verdicts *v
     const char *known = sched_item_next(spec, SCHED_KNOWN, NULL);
     uint32_t count = 0;
     v->ready_s = 0;
-    for (const char *item = NULL; (item = sched_dependency_next(spec, item));)
+    for (const char *item = sched_dependency_next(spec, NULL); item; item = sched_dependency_next(spec, item))
         v->each[count++] = DEPENDENCY_OPEN;
     v->each[count] = 0;
     if (!known || strspn(known, "0123456789") != TIME_DIGITS || strspn(known + TIME_DIGITS, verdicts) != count)

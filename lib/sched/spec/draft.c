@@ -25,8 +25,10 @@ bool sched_draft_fail(struct sched_draft *d, const char *format, ...)
 
 void sched_draft_free(struct sched_draft *d)
 {
-    for (struct sched_block *block; (block = d->blocks); d->heap.release(block))
+    for (struct sched_block *block = d->blocks; block; block = d->blocks) {
         d->blocks = block->next;
+        d->heap.release(block);
+    }
 }
 
 static char *items_of(struct sched_draft *d)

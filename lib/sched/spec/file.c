@@ -42,7 +42,8 @@ bool sched_draft_command(struct sched_draft *d, const char *line)
         const char *start = line;
         size_t length = 0;
         for (; *line && (quote || !is_blank(*line)); line++)
-            length += !is_quote_edge(*line, &quote);
+            if (!is_quote_edge(*line, &quote))
+                length++;
         if (quote)
             return sched_draft_fail(d, "the command has an unterminated %c quote", quote);
         char *word = sched_draft_append(d, SCHED_ARG, length);

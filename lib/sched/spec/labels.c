@@ -7,9 +7,11 @@
 
 static const char *find_pair(const char *labels, const char *key, uint32_t key_bytes)
 {
-    for (const char *end; (end = strchr(labels, ' ')); labels = end + 1)
+    for (const char *end = strchr(labels, ' '); end; end = strchr(labels, ' ')) {
         if (strncmp(labels, key, key_bytes) == 0 && labels[key_bytes] == '=')
             return labels;
+        labels = end + 1;
+    }
     return NULL;
 }
 

@@ -69,7 +69,8 @@ static enum sched_item_kind largest(const uint32_t bytes[SCHED_KINDS], enum sche
                                     enum sched_item_kind last)
 {
     for (enum sched_item_kind kind = first; kind <= last; kind++)
-        first = bytes[kind] > bytes[first] ? kind : first;
+        if (bytes[kind] > bytes[first])
+            first = kind;
     return first;
 }
 
@@ -87,8 +88,10 @@ bool sched_spec_fits(const struct sched_spec *spec, uint32_t level, char refusal
     {
         const char tag = sched_item_tag(item);
         bytes[sched_kind_of(tag)] += sched_item_cost(tag, item);
-        inputs += tag == SCHED_FILE;
-        dependencies += sched_tag_is_dependency(tag);
+        if (tag == SCHED_FILE)
+            inputs++;
+        if (sched_tag_is_dependency(tag))
+            dependencies++;
     }
     if (level < LEVEL_LARGE_JOBS)
         return REFUSE("the job exceeds %u bytes, mostly with its %s; that needs a newer format level, so finish the "

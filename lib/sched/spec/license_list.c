@@ -59,7 +59,8 @@ bool sched_licenses_read(const char *text, struct sched_license_list *list)
             return false;
         need.count = (uint32_t)sum;
         list->needs[i] = need;
-        list->count += i == list->count;
+        if (i == list->count)
+            list->count++;
     }
     return true;
 }

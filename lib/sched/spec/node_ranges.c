@@ -7,7 +7,10 @@ void sched_node_ranges_write(const struct node_set *nodes, char text[SCHED_NODE_
 {
     size_t used = 0;
     text[0] = 0;
-    for (uint32_t first, last = 0; (first = node_set_next(nodes, last));) {
+    for (uint32_t last = 0;;) {
+        const uint32_t first = node_set_next(nodes, last);
+        if (!first)
+            break;
         for (last = first; node_set_has(nodes, last + 1);)
             last++;
         used += (size_t)base_format(text + used, SCHED_NODE_RANGES_BYTES - used, "%s%u", used ? "," : "", first);
@@ -42,6 +45,7 @@ const char *sched_node_ranges_of(const char *constraint)
     if (strncmp(constraint, "node", strlen("node")) != 0)
         return NULL;
     const char *rest = constraint + strlen("node");
-    rest += *rest == '!';
+    if (*rest == '!')
+        rest++;
     return strncmp(rest, start, strlen(start)) == 0 ? rest + strlen(start) : NULL;
 }

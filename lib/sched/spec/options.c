@@ -265,8 +265,9 @@ static bool add_volume(struct sched_draft *d, const char *value)
         if (++count == SCHED_VOLUMES_MAX)
             return sched_draft_fail(d, "a job has at most %u volumes", SCHED_VOLUMES_MAX);
     }
-    return why ? sched_draft_fail(d, "invalid volume '%.70s': %s", value, why)
-               : sched_draft_add(d, SCHED_VOLUME, value);
+    if (why)
+        return sched_draft_fail(d, "invalid volume '%.70s': %s", value, why);
+    return sched_draft_add(d, SCHED_VOLUME, value);
 }
 
 static bool set_overlap(struct sched_draft *d, const char *value)
@@ -438,7 +439,8 @@ static bool set_nice(struct sched_draft *d, const char *value)
 {
     if (!read_integer(value + (value[0] == '-' || value[0] == '+'), 0, INT32_MAX, &d->spec.nice))
         return false;
-    d->spec.nice = value[0] == '-' ? -d->spec.nice : d->spec.nice;
+    if (value[0] == '-')
+        d->spec.nice = -d->spec.nice;
     return true;
 }
 
@@ -460,12 +462,16 @@ static bool set_begin(struct sched_draft *d, const char *value)
 /* SIGNAL@TIME[:TARGET] */
 static bool set_warn(struct sched_draft *d, const char *value)
 {
-    char text[48], *time, *last = NULL;
-    if ((size_t)base_format(text, sizeof text, "%s", value) >= sizeof text || !(time = strchr(text, '@')))
+    char text[48], *last = NULL;
+    if ((size_t)base_format(text, sizeof text, "%s", value) >= sizeof text)
+        return false;
+    char *time = strchr(text, '@');
+    if (!time)
         return false;
     *time++ = 0;
     for (char *at = time; *at; at++)
-        last = *at == ':' ? at : last;
+        if (*at == ':')
+            last = at;
     uint32_t target;
     if (last && sched_read_signal_target(last + 1, &target)) {
         d->spec.warn_target = target;

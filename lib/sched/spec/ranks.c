@@ -50,9 +50,11 @@ enum job_rank_setting sched_ranks_setting(const char *item)
 /* Reads values for rising ranks. */
 static uint64_t value_at(struct sched_run_reader *r, uint32_t rank)
 {
-    while (!r->has_run || r->run.ranks.last < rank)
-        if (!(r->has_run = sched_run_next(&r->rest, &r->run)))
+    while (!r->has_run || r->run.ranks.last < rank) {
+        r->has_run = sched_run_next(&r->rest, &r->run);
+        if (!r->has_run)
             return 0;
+    }
     return sched_range_has(r->run.ranks, rank) ? r->run.value : 0;
 }
 
@@ -146,7 +148,7 @@ static void write_rank(struct writer *w, uint32_t rank, uint64_t value)
 
 void sched_draft_clear_ranks(struct sched_draft *d, enum job_rank_setting setting)
 {
-    for (const char *runs; *(runs = sched_runs_of(&d->spec, setting));)
+    for (const char *runs = sched_runs_of(&d->spec, setting); *runs; runs = sched_runs_of(&d->spec, setting))
         sched_draft_remove(d, runs - 1);
 }
 

@@ -116,8 +116,10 @@ static bool take_numbers(struct sched_spec *spec)
 {
     if (!spec->items_bytes || spec->items[spec->items_bytes - 1])
         return false;
-    for (uint32_t *field;
-         spec->items_bytes && spec->items[0] == NUMBER_TAG && (field = number_of(spec, spec->items[1]));) {
+    while (spec->items_bytes && spec->items[0] == NUMBER_TAG) {
+        uint32_t *field = number_of(spec, spec->items[1]);
+        if (!field)
+            break;
         uint32_t bytes = (uint32_t)strlen(spec->items) + 1;
         uint64_t value = sched_job_id(spec->items + 2);
         if (!value || value > UINT32_MAX)
@@ -135,7 +137,8 @@ static bool items_are_valid(const struct sched_spec *spec)
     if (spec->items_bytes > SCHED_LARGE_ITEMS_MAX)
         return false;
     for (const char *at = spec->items; at < spec->items + spec->items_bytes; at += strlen(at) + 1) {
-        dependencies += sched_tag_is_dependency(at[0]);
+        if (sched_tag_is_dependency(at[0]))
+            dependencies++;
         if (!at[0] || !item_is_valid(at[0], at + 1) || dependencies > SCHED_DEPENDENCIES_MAX)
             return false;
     }
@@ -242,7 +245,8 @@ uint32_t sched_spec_level(const struct sched_spec *spec)
     SCHED_EACH_ITEM(item, spec, 0)
     {
         uint32_t own = level_of_item(item);
-        level = own > level ? own : level;
+        if (own > level)
+            level = own;
     }
     return level;
 }
@@ -251,7 +255,8 @@ const char *sched_item_next(const struct sched_spec *spec, char tag, const char 
 {
     const char *at = item ? item + strlen(item) + 1 : spec->items, *end = spec->items + spec->items_bytes;
     if (tag && spec->index && spec->index->items == spec->items) {
-        at = item ? at : at + spec->index->first[(uint8_t)tag];
+        if (!item)
+            at = at + spec->index->first[(uint8_t)tag];
         end = spec->items + spec->index->end[(uint8_t)tag];
     }
     for (; at < end; at += strlen(at) + 1)

@@ -68,7 +68,8 @@ static bool load_spec(struct sched *s, uint64_t id, const void *value, uint32_t 
     job->failed = job->next_rank = job->count = job->spec.count;
     job->finished = true;
     job->finished_s = s->now_s;
-    s->last_id = id > s->last_id ? id : s->last_id;
+    if (id > s->last_id)
+        s->last_id = id;
     return valid;
 }
 

@@ -18,7 +18,8 @@ static void count_notice(struct sched *s, struct sched_owner *owner, uint64_t se
         owner->has_overflow_notice = true;
         return;
     }
-    s->last_notice = serial > s->last_notice ? serial : s->last_notice;
+    if (serial > s->last_notice)
+        s->last_notice = serial;
     s->notices++;
     owner->notices++;
 }
@@ -60,7 +61,8 @@ void notice_queue(struct sched *s, struct sched_owner *owner, struct mail_notice
     if (are_tables_full || (!fits && owner->has_overflow_notice))
         return;
     const uint64_t serial = fits ? next_serial(s) : OVERFLOW_SERIAL;
-    notice.type = fits ? notice.type : MAIL_OVERFLOW;
+    if (!fits)
+        notice.type = MAIL_OVERFLOW;
     count_notice(s, owner, serial);
     store_notice(s, serial, owner->user, value, sched_notice_encode(&notice, value));
 }

@@ -40,7 +40,7 @@ void node_list_put(struct wire_writer *w, const struct sched_node_list *list)
 bool node_list_get(struct wire_reader *r, struct sched_node_list *list)
 {
     *list = (struct sched_node_list){.is_listed = wire_get_u8(r)};
-    for (uint32_t node; (node = wire_get_u16(r));) {
+    for (uint32_t node = wire_get_u16(r); node; node = wire_get_u16(r)) {
         if (!node_number_is_valid(node))
             return false;
         node_set_add(&list->listed, node);

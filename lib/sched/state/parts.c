@@ -268,7 +268,10 @@ bool part_load(struct sched *s, uint64_t number, const void *value, uint32_t byt
     if (number >= PARTS_MAX || bytes <= PART_HEAD_BYTES || bytes > PART_HEAD_BYTES + PART_BYTES || !make_table(s))
         return false;
     struct sched_part *part = &s->parts[number];
-    if (part->is_stored || !(part->loaded = state_allocate(s, bytes)))
+    if (part->is_stored)
+        return false;
+    part->loaded = state_allocate(s, bytes);
+    if (!part->loaded)
         return false;
     memcpy(part->loaded, value, bytes);
     part->loaded_bytes = (uint16_t)bytes;

@@ -18,7 +18,8 @@ static void batch_set(struct sched_batch *b, struct sched_record record, const v
     record.bytes = (uint32_t)bytes;
     b->records[i] = record;
     b->used += in_place ? 0 : record.bytes;
-    b->count += i == b->count;
+    if (i == b->count)
+        b->count++;
 }
 
 static struct wire_writer begin_value(uint8_t *to, size_t capacity)

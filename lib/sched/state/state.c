@@ -145,9 +145,12 @@ const struct sched_spec *task_spec(const struct sched_task *task)
 
 bool job_give_own_specs(struct sched *s, struct sched_job *job)
 {
-    for (struct sched_task *task = job->has_own_specs ? NULL : job->tasks; task; task = task->next)
-        if (!task->own && !(task->own = state_allocate(s, sizeof *task->own)))
+    for (struct sched_task *task = job->has_own_specs ? NULL : job->tasks; task; task = task->next) {
+        if (!task->own)
+            task->own = state_allocate(s, sizeof *task->own);
+        if (!task->own)
             return false;
+    }
     job->has_own_specs = true;
     return true;
 }
@@ -165,7 +168,8 @@ uint32_t job_saved_count(const struct sched_job *job)
 {
     uint32_t count = 0;
     for (const struct sched_task *task = job->spec.movable && job->waiting ? job->tasks : NULL; task; task = task->next)
-        count += task_is_saved(task);
+        if (task_is_saved(task))
+            count++;
     return count;
 }
 
@@ -267,7 +271,8 @@ void queue_add(struct sched *s, struct sched_job *job)
     for (; i && goes_before(job, s->queue[i - 1]); i--)
         s->queue[i] = s->queue[i - 1];
     s->queue[i] = job;
-    s->avoiding += sched_item_next(&job->spec, SCHED_AVOID, NULL) != NULL;
+    if (sched_item_next(&job->spec, SCHED_AVOID, NULL) != NULL)
+        s->avoiding++;
 }
 
 void queue_remove(struct sched *s, struct sched_job *job)
@@ -277,7 +282,8 @@ void queue_remove(struct sched *s, struct sched_job *job)
         i++;
     ASSERT(i < s->queue_count);
     memmove(s->queue + i, s->queue + i + 1, (--s->queue_count - i) * JOB_POINTER_BYTES);
-    s->avoiding -= sched_item_next(&job->spec, SCHED_AVOID, NULL) != NULL;
+    if (sched_item_next(&job->spec, SCHED_AVOID, NULL) != NULL)
+        s->avoiding--;
 }
 
 /* The link in a node's list that points to `task`; with NULL, the end of the list. */
@@ -296,7 +302,8 @@ static void enter_state(struct sched *s, struct sched_task *task)
     } else if (task->row.state == TASK_ENDED) {
         task->job->ended++;
         s->ended_rows++;
-        s->unarchived += task->archive != ARCHIVE_DONE;
+        if (task->archive != ARCHIVE_DONE)
+            s->unarchived++;
     } else {
         task->job->allocated++;
         if (task->job->licenses)
@@ -316,7 +323,8 @@ static void leave_state(struct sched *s, struct sched_task *task)
     } else if (task->row.state == TASK_ENDED) {
         task->job->ended--;
         s->ended_rows--;
-        s->unarchived -= task->archive != ARCHIVE_DONE;
+        if (task->archive != ARCHIVE_DONE)
+            s->unarchived--;
     } else {
         ASSERT(task->job->allocated && s->nodes[task->row.node - 1].tasks);
         task->job->allocated--;
@@ -373,9 +381,12 @@ struct sched_task *task_add(struct sched *s, struct sched_job *job, uint32_t ran
     struct sched_task *task = state_allocate(s, sizeof *task + (job->spec.movable ? sizeof *task->move : 0));
     if (!task)
         return NULL;
-    if (job->has_own_specs && !(task->own = state_allocate(s, sizeof *task->own))) {
-        s->host.release(task);
-        return NULL;
+    if (job->has_own_specs) {
+        task->own = state_allocate(s, sizeof *task->own);
+        if (!task->own) {
+            s->host.release(task);
+            return NULL;
+        }
     }
     task->move = job->spec.movable ? (struct sched_move *)(task + 1) : NULL;
     struct sched_task *before = job->last_task; /* new ranks are the highest */

@@ -36,7 +36,9 @@ char record_key_read(const char *key, uint64_t *id_out, uint32_t *rank_out)
     if (!name[0] || name[1] != '/' || !read_hex(name + 2, ID_DIGITS, id_out) || !*id_out)
         return 0;
     const char *rest = name + 2 + ID_DIGITS;
-    if (has_rank(name[0]) ? *rest != '.' || !read_hex(rest + 1, RANK_DIGITS, &rank) || rest[1 + RANK_DIGITS] : *rest)
+    const bool is_malformed =
+        has_rank(name[0]) ? *rest != '.' || !read_hex(rest + 1, RANK_DIGITS, &rank) || rest[1 + RANK_DIGITS] : *rest;
+    if (is_malformed)
         return 0;
     *rank_out = (uint32_t)rank;
     return name[0];

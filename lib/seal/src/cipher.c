@@ -158,7 +158,8 @@ static uint64_t time_of(enum seal_cipher cipher, uint64_t (*now)(void))
         const uint64_t start = now();
         seal_key_encrypt(&key, trial, "", 0, text, TRIAL_BYTES);
         const uint64_t taken = now() - start;
-        best = taken < best ? taken : best;
+        if (taken < best)
+            best = taken;
     }
     return best;
 }

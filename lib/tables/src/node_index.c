@@ -46,12 +46,15 @@ const struct tables_node *tables_node_by_raft(const struct tables *t, uint64_t f
 struct tables_node *nodes_begin_row(struct tables *t, uint32_t number, const uint64_t node_id[2])
 {
     struct node_row **place = &t->nodes.rows[number - 1];
-    if (*place)
+    if (*place) {
         id_index_remove(&t->nodes.by_id, (*place)->row.node_id[0], number);
-    else if ((*place = tables_take(t, sizeof(**place), place)))
-        (*place)->hash = 0;
-    else
-        return NULL;
+    } else {
+        *place = tables_take(t, sizeof(**place), place);
+        if (*place)
+            (*place)->hash = 0;
+        else
+            return NULL;
+    }
     (*place)->row = (struct tables_node){.number = number, .node_id = {node_id[0], node_id[1]}};
     id_index_add(&t->nodes.by_id, node_id[0], number);
     node_set_add(&t->nodes.sets.known, number);

@@ -47,12 +47,17 @@ static struct node_name numbered(uint32_t number)
     return name;
 }
 
+static bool is_digit_of(char c, bool hex)
+{
+    return (c >= '0' && c <= '9') || (hex && c >= 'a' && c <= 'f');
+}
+
 /* The prefix and then `least` or more digits. */
 static bool has_form(const struct node_name *name, const char *prefix, size_t least, bool hex)
 {
     const size_t start = strlen(prefix);
     size_t end = start;
-    for (char c; (c = name->text[end], (c >= '0' && c <= '9') || (hex && c >= 'a' && c <= 'f'));)
+    while (is_digit_of(name->text[end], hex))
         end++;
     return memcmp(name->text, prefix, start) == 0 && !name->text[end] && end - start >= least;
 }

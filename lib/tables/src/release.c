@@ -37,8 +37,12 @@ static void release_of_session(struct tables *t, struct session *s)
 
 void release_session(struct tables *t, uint64_t session)
 {
-    for (struct session *s; !slice_is_full(t) && (s = sessions_find(t, session)); t->released++)
+    for (; !slice_is_full(t); t->released++) {
+        struct session *s = sessions_find(t, session);
+        if (!s)
+            break;
         release_of_session(t, s);
+    }
     if (t->level < LEVEL_SLICED_RELEASE)
         remove_keys_by_name(t);
 }
@@ -47,8 +51,10 @@ void release_session(struct tables *t, uint64_t session)
  */
 static void release_by_ticket(struct tables *t, uint32_t node, enum holding kind, uint64_t least_delay_ns)
 {
-    struct request *r;
-    for (uint64_t at = 0; (r = TABLES_ROW(tree_above_number(&t->requests, at), struct request));) {
+    for (uint64_t at = 0;;) {
+        struct request *r = TABLES_ROW(tree_above_number(&t->requests, at), struct request);
+        if (!r)
+            break;
         at = r->ticket;
         if (r->node == node && locks_holder_of(r).kind == kind)
             locks_lose(t, r, least_delay_ns);
@@ -60,7 +66,10 @@ void release_owner(struct tables *t, uint32_t node, uint64_t process_id, uint64_
     for (enum holding kind = HOLDING_WAITER; kind <= HOLDING_GRANT; kind++) {
         if (t->level < LEVEL_SLICED_RELEASE && process_id == OWNER_ALL)
             release_by_ticket(t, node, kind, least_delay_ns);
-        for (void *row; !slice_is_full(t) && (row = holdings_first(t, (struct holder){kind, node, process_id}));) {
+        while (!slice_is_full(t)) {
+            void *row = holdings_first(t, (struct holder){kind, node, process_id});
+            if (!row)
+                break;
             t->released++;
             if (kind == HOLDING_SESSION)
                 release_of_session(t, row);

@@ -20,10 +20,13 @@ bool tables_key_segment(const struct tables *t, const struct tables_key_view *ke
 
 uint32_t segments_bytes(const struct tables *t, const struct key *key)
 {
-    const struct segment *s;
     uint32_t bytes = 0;
-    for (uint32_t i = 0; key->value_bytes == TABLES_VALUE_MAX && (s = find(t, key->revision, i)); i++)
+    for (uint32_t i = 0; key->value_bytes == TABLES_VALUE_MAX; i++) {
+        const struct segment *s = find(t, key->revision, i);
+        if (!s)
+            break;
         bytes += s->bytes;
+    }
     return bytes;
 }
 
@@ -55,7 +58,10 @@ void segments_store(struct tables *t, struct tables_text value)
 void segments_remove(struct tables *t, const struct key *key)
 {
     struct segment *s;
-    for (uint32_t i = 0; key->value_bytes == TABLES_VALUE_MAX && (s = find(t, key->revision, i)); i++) {
+    for (uint32_t i = 0; key->value_bytes == TABLES_VALUE_MAX; i++) {
+        s = find(t, key->revision, i);
+        if (!s)
+            break;
         tables_changing(t, &t->segments, s);
         t->value_bytes -= s->bytes;
         users_charge(t, s->user, RESOURCE_BYTES, -1, s->bytes);

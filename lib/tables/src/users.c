@@ -31,8 +31,11 @@ void users_charge(struct tables *t, uint32_t user, enum resource resource, int32
     if (user == OWNER_ADMIN || !sign)
         return;
     struct user *u = TABLES_ROW(tree_find_number(&t->users, user), struct user);
-    if (!u && (u = tables_take_numbered(t, &t->users, sizeof(*u), user)))
-        tree_insert(&t->users, &u->by_id);
+    if (!u) {
+        u = tables_take_numbered(t, &t->users, sizeof(*u), user);
+        if (u)
+            tree_insert(&t->users, &u->by_id);
+    }
     if (!u)
         return;
     const uint32_t row_bytes = resources[resource].row_bytes;

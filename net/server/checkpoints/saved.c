@@ -105,16 +105,20 @@ static err_t serve_save(struct request *r, const struct capture_save_in *in, str
     err_t err = !capture_is_permitted(in->authority) ? E_NO_RIGHT : E_OK;
     if (!err && s)
         view_close(s->view);
-    if (!err && !s)
+    if (!err && !s) {
         err = CAPTURE_REFUSE(out, "has a handle of the network server that cannot be saved");
-    else if (!err && in->what == SAVED_CONNECTION)
+    } else if (!err && in->what == SAVED_CONNECTION) {
         err = saved_tcp_describe(s, in->subject, out);
-    else if (!err && in->what == SAVED_STREAM)
+    } else if (!err && in->what == SAVED_STREAM) {
         err = saved_tcp_read(s, in->subject, in->index, out);
-    else if (!err && in->what == SAVED_SENDER)
+    } else if (!err && in->what == SAVED_SENDER) {
         err = save_sender(s, in->subject, out);
-    else if (!err)
-        err = in->what == SAVED_SOCKET ? save_socket(s, out) : save_message(s, in->subject, in->index, out);
+    } else if (!err) {
+        if (in->what == SAVED_SOCKET)
+            err = save_socket(s, out);
+        else
+            err = save_message(s, in->subject, in->index, out);
+    }
     capture_save_reply(request_keep(r), err, out);
     return REPLY_LATER;
 }
@@ -148,7 +152,8 @@ static void load_socket(struct sock *s, const struct saved_socket *saved, handle
         s->protocol->close(s);
         s->tcp = NULL;
         s->state = SOCKET_ENDED;
-        s->error = saved->has_connections ? E_CONN_RESET : s->error;
+        if (saved->has_connections)
+            s->error = E_CONN_RESET;
         s->input_ended = s->output_ended = true;
     }
 }

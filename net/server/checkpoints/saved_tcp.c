@@ -121,5 +121,7 @@ err_t saved_tcp_load(struct sock *s, const struct capture_load_in *in)
         return E_BAD_MESSAGE;
     if (in->what == SAVED_STREAM && in->record_length)
         return load_stream(s, in->record, in->record_length);
-    return in->what == SAVED_CONNECTED ? start(s, socket_behind(in->related)) : E_BAD_MESSAGE;
+    if (in->what != SAVED_CONNECTED)
+        return E_BAD_MESSAGE;
+    return start(s, socket_behind(in->related));
 }

@@ -36,7 +36,10 @@ static struct {
 static size_t read_parts(uint8_t code, uint32_t at, uint32_t end, uint8_t *to, size_t capacity)
 {
     size_t used = 0;
-    for (uint8_t found; at < end && (found = pbuf_get_at(reply.packet, (u16_t)at++)) != DHCP_OPTION_END;) {
+    while (at < end) {
+        const uint8_t found = pbuf_get_at(reply.packet, (u16_t)at++);
+        if (found == DHCP_OPTION_END)
+            break;
         const uint8_t bytes = found == DHCP_OPTION_PAD ? 0 : pbuf_get_at(reply.packet, (u16_t)at++);
         if (at + bytes > end)
             reply.is_malformed = true;

@@ -156,7 +156,8 @@ static void take_arp(const struct etharp_hdr *arp)
 {
     if (arp_is_foreign_claim(arp, floating.address)) {
         memcpy(&floating.claimant, &arp->shwaddr, ETH_HWADDR_LEN);
-        floating.claims += floating.claims < CLAIMS_OF_A_RIVAL;
+        if (floating.claims < CLAIMS_OF_A_RIVAL)
+            floating.claims++;
         probe_after(floating.claims == CLAIMS_OF_A_RIVAL ? RIVAL_MS : PROBE_MS);
     } else if (arp_asks_for(arp, floating.address) && answers()) {
         arp_answer(arp, floating.address);

@@ -90,7 +90,8 @@ static struct nic find_best(void)
         struct nic nic = {0};
         if (supervisor_driver(os_startup_handle(STARTUP_SUPERVISOR), DEADLINE_NEVER, "netdev", n, nic.driver) != E_OK)
             return best;
-        nic_count += probe(&nic, &silent_until_ns[n % REMEMBERED]) != E_NOT_FOUND;
+        if (probe(&nic, &silent_until_ns[n % REMEMBERED]) != E_NOT_FOUND)
+            nic_count++;
         if (nic.rank > best.rank)
             best = nic;
     }

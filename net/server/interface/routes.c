@@ -40,8 +40,10 @@ void routes_from_dhcp(const uint8_t *data, size_t bytes)
 {
     size_t count = 0, at = 0;
     struct route r;
-    for (size_t length; at < bytes && count < ROUTES_MAX && (length = parse_route(data + at, bytes - at, &r));
-         at += length) {
+    for (size_t length; at < bytes && count < ROUTES_MAX; at += length) {
+        length = parse_route(data + at, bytes - at, &r);
+        if (!length)
+            break;
         if (count >= route_count || memcmp(&routes[count], &r, sizeof r) != 0)
             log_route(&r);
         routes[count++] = r;

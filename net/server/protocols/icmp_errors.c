@@ -30,8 +30,9 @@ static bool read_quote(const struct pbuf *p, uint16_t at, bool v6, struct quote 
     const uint8_t *ip = head + ICMP_BYTES;
     pbuf_copy_partial(p, head, sizeof head, at);
     *q = (struct quote){.type = head[0], .code = head[1]};
-    if (v6 ? q->type != V6_UNREACHABLE && q->type != V6_TIME_EXCEEDED
-           : q->type != V4_UNREACHABLE && q->type != V4_TIME_EXCEEDED)
+    const bool is_other_type = v6 ? q->type != V6_UNREACHABLE && q->type != V6_TIME_EXCEEDED
+                                  : q->type != V4_UNREACHABLE && q->type != V4_TIME_EXCEEDED;
+    if (is_other_type)
         return false;
     IP_SET_TYPE_VAL(q->destination, v6 ? IPADDR_TYPE_V6 : IPADDR_TYPE_V4);
     memcpy(&q->destination.u_addr, ip + (v6 ? V6_DESTINATION : V4_DESTINATION), v6 ? 16 : 4);
@@ -47,7 +48,10 @@ static bool enqueue(struct sock *s, const struct socket_report *content)
     uint32_t count = 0;
     for (; *end; end = &(*end)->next)
         count++;
-    if (count == REPORTS_MAX || !(*end = heap_allocate(sizeof **end)))
+    if (count == REPORTS_MAX)
+        return false;
+    *end = heap_allocate(sizeof **end);
+    if (!*end)
         return false;
     **end = (struct report){NULL, *content};
     return true;
@@ -78,17 +82,23 @@ static u8_t received(void *context, struct raw_pcb *pcb, struct pbuf *p, const i
     struct quote q;
     if (!read_quote(p, ip_current_header_tot_len(), IP_IS_V6(from), &q))
         return 0;
-    for (struct sock *s = NULL; (s = ports_next(&udp_protocol, lwip_ntohs(q.udp.src), s));)
+    for (struct sock *s = NULL;;) {
+        s = ports_next(&udp_protocol, lwip_ntohs(q.udp.src), s);
+        if (!s)
+            break;
         if (s->family == SOCKET_IPV6 || !IP_IS_V6(from))
             tell(s, p, &q, from);
+    }
     return 0;
 }
 
 err_t icmp_errors_start(void)
 {
     static struct raw_pcb *v4, *v6;
-    v4 = v4 ? v4 : raw_new_ip_type(IPADDR_TYPE_V4, IP_PROTO_ICMP);
-    v6 = v6 ? v6 : raw_new_ip_type(IPADDR_TYPE_V6, IP6_NEXTH_ICMP6);
+    if (!v4)
+        v4 = raw_new_ip_type(IPADDR_TYPE_V4, IP_PROTO_ICMP);
+    if (!v6)
+        v6 = raw_new_ip_type(IPADDR_TYPE_V6, IP6_NEXTH_ICMP6);
     if (!v4 || !v6)
         return E_FULL;
     raw_recv(v4, received, NULL);

@@ -27,7 +27,7 @@ static bool surrounds_resolver(const ip_addr_t *ip, const struct sock *other)
 
 bool listeners_exclude(const struct sock *s, const ip_addr_t *ip, uint16_t port)
 {
-    for (struct sock *other = NULL; (other = next_listener(port, other));)
+    for (struct sock *other = next_listener(port, NULL); other; other = next_listener(port, other))
         if (ports_overlap(ip, &other->tcp->local_ip) && !are_partners(s, other) && !surrounds_resolver(ip, other))
             return true;
     return false;
@@ -49,10 +49,14 @@ struct sock *listeners_take_turn(struct sock *found)
 {
     static uint64_t turns;
     struct sock *chosen = found;
-    for (struct sock *other = NULL; (other = next_listener(found->local.port, other));)
+    for (struct sock *other = NULL;;) {
+        other = next_listener(found->local.port, other);
+        if (!other)
+            break;
         if (are_partners(found, other) && memcmp(&other->local, &found->local, sizeof other->local) == 0 &&
             other->settings[SOCKET_IPV6_ONLY] == found->settings[SOCKET_IPV6_ONLY] && goes_before(other, chosen))
             chosen = other;
+    }
     chosen->turn = ++turns;
     return chosen;
 }
@@ -60,7 +64,7 @@ struct sock *listeners_take_turn(struct sock *found)
 struct sock *listeners_find(const ip_addr_t *ip, uint16_t port)
 {
     struct sock *found = NULL;
-    for (struct sock *s = NULL; (s = next_listener(port, s));)
+    for (struct sock *s = next_listener(port, NULL); s; s = next_listener(port, s))
         if (!s->input_ended && ports_overlap(ip, &s->tcp->local_ip) && (!found || !ip_addr_isany(&s->tcp->local_ip)))
             found = s;
     return found ? listeners_take_turn(found) : NULL;
@@ -68,7 +72,10 @@ struct sock *listeners_find(const ip_addr_t *ip, uint16_t port)
 
 void listeners_follow_moved(const struct operation *op, ip_addr_t *ip)
 {
-    for (struct sock *s = NULL; IP_IS_V4(ip) && (s = next_listener(op->to->port, s));) {
+    for (struct sock *s = NULL; IP_IS_V4(ip);) {
+        s = next_listener(op->to->port, s);
+        if (!s)
+            break;
         struct task_mark mark;
         if (s->moved_task && inet_ipv4_of(&s->local) == lwip_ntohl(ip_2_ip4(ip)->addr) &&
             os_capture(op->reply, OP_REPLY_MARK, (uint64_t)&mark, 0, 0, 0).err == E_OK && mark.task == s->moved_task) {

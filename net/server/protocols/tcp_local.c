@@ -49,23 +49,27 @@ static void try_listener(struct sock *s)
         chain_join(&listener->awaiting, &s->in_awaiting);
         return;
     }
-    const err_t err = listener ? join(s, listener) : E_CONN_REFUSED;
+    err_t err = E_CONN_REFUSED;
+    if (listener)
+        err = join(s, listener);
     if (err)
         fail(s, err);
 }
 
 void tcp_local_admit(struct sock *listener)
 {
-    struct sock *s;
-    while ((listener->input_ended || listener->unaccepted_count < listener->backlog) &&
-           (s = CHAIN_TAKE(&listener->awaiting, struct sock, in_awaiting)))
+    while (listener->input_ended || listener->unaccepted_count < listener->backlog) {
+        struct sock *s = CHAIN_TAKE(&listener->awaiting, struct sock, in_awaiting);
+        if (!s)
+            break;
         try_listener(s);
+    }
 }
 
 /* With SO_REUSEADDR, two clients can have one port. */
 static bool connection_exists(const ip_addr_t *from, uint16_t from_port, const ip_addr_t *to, uint16_t to_port)
 {
-    for (const struct tcp_pcb *pcb = NULL; (pcb = tcp_find_port(from_port, pcb));)
+    for (const struct tcp_pcb *pcb = tcp_find_port(from_port, NULL); pcb; pcb = tcp_find_port(from_port, pcb))
         if (pcb->state == CLOSED && pcb->remote_port == to_port && ip_addr_eq(&pcb->remote_ip, to) &&
             ip_addr_eq(&pcb->local_ip, from))
             return true;
@@ -79,8 +83,12 @@ err_t tcp_local_aim(struct tcp_pcb *pcb, const ip_addr_t *ip, uint16_t port)
         from = pcb->local_ip;
     else if (ip_addr_isloopback(ip))
         ip_addr_set_loopback_val(IP_IS_V6(ip), from);
-    if (pcb->local_port ? port && connection_exists(&from, pcb->local_port, ip, port)
-                        : tcp_bind(pcb, &from, 0) != ERR_OK)
+    bool is_unavailable;
+    if (pcb->local_port)
+        is_unavailable = port && connection_exists(&from, pcb->local_port, ip, port);
+    else
+        is_unavailable = tcp_bind(pcb, &from, 0) != ERR_OK;
+    if (is_unavailable)
         return E_SOCKET_NOT_LOCAL;
     pcb->local_ip = from;
     pcb->remote_ip = *ip;

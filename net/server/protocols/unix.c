@@ -136,8 +136,12 @@ static err_t wait_for(struct sock *s, struct sock *full)
 
 static void wake_all(struct chain *senders)
 {
-    for (struct sock *s; (s = CHAIN_TAKE(senders, struct sock, in_awaiting));)
+    for (;;) {
+        struct sock *s = CHAIN_TAKE(senders, struct sock, in_awaiting);
+        if (!s)
+            break;
         sock_touch(s);
+    }
 }
 
 static void wake_senders(struct sock *s, uint32_t bytes)

@@ -22,8 +22,10 @@ static void add_domain(char list[NET_SEARCH_DOMAINS_MAX + 1], const uint8_t *nam
 {
     size_t used = strlen(list), count = used > 0;
     for (size_t i = 0; i < used; i++)
-        count += list[i] == ' ';
-    bytes -= bytes && name[bytes - 1] == '.';
+        if (list[i] == ' ')
+            count++;
+    if (bytes && name[bytes - 1] == '.')
+        bytes--;
     if (!bytes || count == DOMAINS_MAX || used + 1 + bytes > NET_SEARCH_DOMAINS_MAX || !is_name_text(name, bytes))
         return;
     if (used)
@@ -49,7 +51,8 @@ static size_t add_compressed(const uint8_t *data, size_t bytes, size_t at)
     size_t used = 0, next = 0;
     for (size_t limit = at; at < bytes && data[at];) {
         if (data[at] >= POINTER && at + 1 < bytes) {
-            next = next ? next : at + 2;
+            if (!next)
+                next = at + 2;
             at = (size_t)(data[at] - POINTER) << 8 | data[at + 1];
             if (at >= limit)
                 return 0;
@@ -73,7 +76,7 @@ static size_t add_compressed(const uint8_t *data, size_t bytes, size_t at)
 void search_dhcp_list(const uint8_t *data, size_t bytes)
 {
     from_list[0] = 0;
-    for (size_t at = 0; (at = add_compressed(data, bytes, at));)
+    for (size_t at = add_compressed(data, bytes, 0); at; at = add_compressed(data, bytes, at))
         continue;
 }
 

@@ -55,7 +55,7 @@ bool feed_write(struct sock *s, uint8_t *data, uint32_t bytes)
 static void move_queue(struct sock *s, struct served_ring *ring)
 {
     pipe_ring_want_edges(ring->memory.at, true, true);
-    for (const struct chunk *chunk; (chunk = s->input);) {
+    for (const struct chunk *chunk = s->input; chunk; chunk = s->input) {
         const uint32_t count = served_ring_write(ring, chunk->data + chunk->start, 1, chunk->end - chunk->start);
         if (!count)
             return;

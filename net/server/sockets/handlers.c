@@ -68,14 +68,18 @@ static err_t handle_poll(struct request *r, const struct file_poll_in *in, struc
 {
     struct sock *s = sock_polled(r);
     ring_server_expect(r->badge, in->events, in->notification != HANDLE_NONE);
-    return s ? waiting_poll(s, r, in, &out->ready) : E_INVALID;
+    if (!s)
+        return E_INVALID;
+    return waiting_poll(s, r, in, &out->ready);
 }
 
 static err_t handle_watch(struct request *r, const struct file_watch_in *in, struct file_watch_out *out)
 {
     struct sock *s = sock_polled(r);
     ring_server_expect(r->badge, in->events, true);
-    return s ? watch_serve(&s->watchers, r, in, out) : E_NOT_SUPPORTED;
+    if (!s)
+        return E_NOT_SUPPORTED;
+    return watch_serve(&s->watchers, r, in, out);
 }
 
 const struct file_server file_handlers = {.read = handle_read,
@@ -91,7 +95,9 @@ const struct file_server file_handlers = {.read = handle_read,
 static err_t handle_bind(struct request *r, const struct socket_bind_in *in, struct socket_bind_out *out)
 {
     struct socket_address address = inet_ipv4_address(in->ipv4, (uint16_t)in->port);
-    return in->port > UINT16_MAX ? E_INVALID : bind_socket(sock_called(r), &address);
+    if (in->port > UINT16_MAX)
+        return E_INVALID;
+    return bind_socket(sock_called(r), &address);
 }
 
 static err_t handle_accept(struct request *r, const struct socket_accept_in *in, struct socket_accept_out *out)
@@ -102,8 +108,9 @@ static err_t handle_accept(struct request *r, const struct socket_accept_in *in,
 static err_t handle_connect(struct request *r, const struct socket_connect_in *in, struct socket_connect_out *out)
 {
     struct socket_address to = inet_ipv4_address(in->ipv4, (uint16_t)in->port);
-    return in->port > UINT16_MAX ? E_INVALID
-                                 : operation_run(r, OUTPUT, &(struct operation){attempt_connect, .to = &to});
+    if (in->port > UINT16_MAX)
+        return E_INVALID;
+    return operation_run(r, OUTPUT, &(struct operation){attempt_connect, .to = &to});
 }
 
 static err_t handle_send_to(struct request *r, const struct socket_send_to_in *in, struct socket_send_to_out *out)
@@ -135,7 +142,9 @@ static err_t handle_option(struct request *r, const struct socket_option_in *in,
     struct sock *s = sock_called(r);
     if (s && in->which == SOCKET_BROADCAST) /* had no effect in release 0.1, whose programs send this message */
         return E_OK;
-    return s && in->which < SOCKET_BROADCAST ? settings_set(s, in->which, in->value) : E_NOT_SUPPORTED;
+    if (!s || in->which >= SOCKET_BROADCAST)
+        return E_NOT_SUPPORTED;
+    return settings_set(s, in->which, in->value);
 }
 
 /* ---- messages for every family ---- */
@@ -186,7 +195,9 @@ static err_t handle_connect_to(struct request *r, const struct socket_connect_to
                                struct socket_connect_to_out *out)
 {
     struct operation op = {attempt_connect, .flags = in->flags, .to = address_in(in->address, in->address_length)};
-    return op.to ? operation_run(r, OUTPUT, &op) : E_INVALID;
+    if (!op.to)
+        return E_INVALID;
+    return operation_run(r, OUTPUT, &op);
 }
 
 static err_t handle_accept_from(struct request *r, const struct socket_accept_from_in *in,
@@ -199,14 +210,18 @@ static err_t handle_send(struct request *r, const struct socket_send_in *in, str
 {
     struct operation op = {.flags = in->flags, .parcel = in->parcel, .data = in->data, .bytes = in->data_length};
     op.to = address_in(in->address, in->address_length);
-    return op.to || !in->address_length ? run_send(r, op) : E_INVALID;
+    if (!op.to && in->address_length)
+        return E_INVALID;
+    return run_send(r, op);
 }
 
 static err_t handle_send_bulk(struct request *r, const struct socket_send_bulk_in *in, struct socket_send_bulk_out *out)
 {
     struct operation op = {.flags = in->flags, .parcel = in->parcel, .bytes = (uint32_t)in->data_length};
     op.to = address_in(in->address, in->address_length);
-    return op.to || !in->address_length ? run_send(r, op) : E_INVALID;
+    if (!op.to && in->address_length)
+        return E_INVALID;
+    return run_send(r, op);
 }
 
 static err_t handle_receive(struct request *r, const struct socket_receive_in *in, struct socket_receive_out *out)
@@ -231,7 +246,9 @@ static err_t handle_send_signed(struct request *r, const struct socket_send_sign
                            .sender = {in->pid, in->user, in->group, 0}};
     if (!s || s->family != SOCKET_UNIX || in->count > in->data_length || (!op.to && in->address_length))
         return E_INVALID;
-    return sockets_user_of(in->proof, &op.sender.owner) ? run_send(r, op) : E_NOT_PERMITTED;
+    if (!sockets_user_of(in->proof, &op.sender.owner))
+        return E_NOT_PERMITTED;
+    return run_send(r, op);
 }
 
 static err_t handle_receive_signed(struct request *r, const struct socket_receive_signed_in *in,
@@ -261,13 +278,17 @@ static err_t handle_set(struct request *r, const struct socket_set_in *in, struc
     struct sock *s = sock_called(r);
     if (s && in->which == SOCKET_REUSE_PORT)
         s->share = os_control(r->reply, OP_REPLY_SHARE, 0, 0, 0, 0).value;
-    return s ? settings_set(s, in->which, in->value) : E_INVALID;
+    if (!s)
+        return E_INVALID;
+    return settings_set(s, in->which, in->value);
 }
 
 static err_t handle_get(struct request *r, const struct socket_get_in *in, struct socket_get_out *out)
 {
     struct sock *s = sock_called(r);
-    return s ? settings_get(s, in->which, &out->value) : E_INVALID;
+    if (!s)
+        return E_INVALID;
+    return settings_get(s, in->which, &out->value);
 }
 
 static err_t handle_take_report(struct request *r, const struct socket_take_report_in *in,
@@ -276,7 +297,9 @@ static err_t handle_take_report(struct request *r, const struct socket_take_repo
     struct socket_report report;
     struct sock *s = sock_called(r);
     const struct socket_take_report_out taken = {.report = (const void *)&report, .report_length = sizeof report};
-    const err_t err = s ? icmp_errors_take(s, &report) : E_INVALID;
+    err_t err = E_INVALID;
+    if (s)
+        err = icmp_errors_take(s, &report);
     socket_take_report_reply(request_keep(r), err, &taken); /* at once: see `after` in main.c */
     return REPLY_LATER;
 }
@@ -297,7 +320,9 @@ static err_t handle_reference(struct request *r, const struct socket_reference_i
 {
     struct sock *s = sock_called(r);
     out->reference_give = true;
-    return s ? unix_reference(s, &out->reference) : E_INVALID;
+    if (!s)
+        return E_INVALID;
+    return unix_reference(s, &out->reference);
 }
 
 static err_t handle_token(struct request *r, const struct socket_token_in *in, struct socket_token_out *out)
@@ -309,7 +334,9 @@ static err_t handle_attach(struct request *r, const struct socket_attach_in *in,
 {
     struct sock *s = sock_called(r);
     out->number = in->parcel;
-    err_t err = s && s->family == SOCKET_UNIX ? parcel_attach(s, &out->number, in->file, in->properties) : E_INVALID;
+    err_t err = E_INVALID;
+    if (s && s->family == SOCKET_UNIX)
+        err = parcel_attach(s, &out->number, in->file, in->properties);
     if (err == E_OK)
         request_take(r, in->file);
     return err;
@@ -319,7 +346,9 @@ static err_t handle_detach(struct request *r, const struct socket_detach_in *in,
 {
     struct sock *s = sock_called(r);
     out->file_give = true;
-    return s ? parcel_detach(s, in->parcel, &out->file, &out->properties) : E_INVALID;
+    if (!s)
+        return E_INVALID;
+    return parcel_detach(s, in->parcel, &out->file, &out->properties);
 }
 
 const struct socket_server socket_handlers = {.bind = handle_bind,

@@ -26,7 +26,10 @@ struct sock *ports_next(const struct protocol *protocol, uint16_t port, struct s
 
 static bool is_another_users(const struct sock *s, const ip_addr_t *ip, uint16_t port)
 {
-    for (struct sock *other = NULL; (other = ports_next(s->protocol, port, other));) {
+    for (struct sock *other = NULL;;) {
+        other = ports_next(s->protocol, port, other);
+        if (!other)
+            break;
         const ip_addr_t *offered = s->protocol == &udp_protocol ? &other->udp->local_ip : &other->tcp->local_ip;
         if (other->user != s->user && ports_overlap(ip, offered))
             return true;

@@ -120,7 +120,8 @@ static bool may_open(const struct sock *sender, const struct sock *receiver)
 static void back_off(struct sock *receiver)
 {
     receiver->ring_traffic = 0;
-    receiver->ring_doublings += receiver->ring_doublings < DOUBLINGS_MAX;
+    if (receiver->ring_doublings < DOUBLINGS_MAX)
+        receiver->ring_doublings++;
 }
 
 static void hold_expired(struct timer *t)

@@ -1,6 +1,7 @@
 /* The operations that may wait, for every protocol: receive, send, accept and connect. */
 #include "socket.h"
 
+#include <base/try.h>
 #include <idl/file.h>
 #include <idl/socket.h>
 
@@ -136,9 +137,9 @@ err_t attempt_accept(struct sock *s, struct operation *op)
         return s->type == SOCKET_DATAGRAM ? E_NOT_SUPPORTED : E_INVALID;
     if (s->unaccepted_count > 0 && !clients_may_accept(s, op))
         return E_INTERRUPTED;
-    err_t err = s->unaccepted_count > 0 ? sock_mint(s->unaccepted->badge, &handle) : E_AGAIN;
-    if (err != E_OK)
-        return err;
+    if (s->unaccepted_count <= 0)
+        return E_AGAIN;
+    TRY(sock_mint(s->unaccepted->badge, &handle));
     const struct socket_address *peer = &sock_take_connection(s)->peer;
     if (op->message == SOCKET_OP_ACCEPT) {
         struct socket_accept_out out = {

@@ -57,7 +57,10 @@ static void describe_socket(struct sock *s, union socket_view_state *state)
 
 void views_show(void)
 {
-    for (struct view *v; (v = CHAIN_TAKE(&withdrawn, struct view, in_withdrawn));) {
+    for (;;) {
+        struct view *v = CHAIN_TAKE(&withdrawn, struct view, in_withdrawn);
+        if (!v)
+            break;
         union socket_view_state state = {.sequence = ++v->sequence, .flags = SOCKET_VIEW_VALID};
         if (v->sock)
             describe_socket(v->sock, &state);
@@ -69,8 +72,12 @@ void views_show(void)
 bool views_yield(void)
 {
     bool any = false;
-    for (struct view *v; heap_is_low() && (v = CHAIN_TAKE(&all, struct view, in_all)); any = true)
+    for (; heap_is_low(); any = true) {
+        struct view *v = CHAIN_TAKE(&all, struct view, in_all);
+        if (!v)
+            break;
         view_close(v);
+    }
     return any;
 }
 

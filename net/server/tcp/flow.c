@@ -64,7 +64,10 @@ static __attribute__((noinline)) bool send_listed(void)
     const uint64_t now_us = timer_now_us();
     bool any = due.first != NULL;
     enum sending result;
-    while (waiting.first && (result = sender_next(waiting.first, false, now_us)) != NIC_IS_BUSY) {
+    while (waiting.first) {
+        result = sender_next(waiting.first, false, now_us);
+        if (result == NIC_IS_BUSY)
+            break;
         struct flow *f = waiting.first;
         leave(f);
         if (result == SENT_FRAME)

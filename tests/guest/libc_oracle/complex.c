@@ -29,7 +29,8 @@ static void compare(const char *call, long double value, int digits, int least, 
         return;
     }
     (void)frexpl(value * 1.1L, &exponent); /* so that the neighbours of a power of 2 have one exponent */
-    exponent = exponent < least ? least : exponent;
+    if (exponent < least)
+        exponent = least;
     snprintf(text, sizeof text, "%s %s 2^%d", call, value < 0 ? "-" : "+", exponent);
     const long double units = ldexpl(fabsl(value), digits - exponent), first = floorl(units / modulus + 0.3L);
     snprintf(text + strlen(text), sizeof text - strlen(text), " %.0Lf", first);
@@ -55,7 +56,8 @@ void case_complex(void)
     double x = draw_part(), y = draw_part();
     if (!f->plain && f->precise != csqrtl) { /* within the range of exp, and finite */
         x = isinf(x) ? 1 : fmod(x, 5000);
-        y = isinf(y) ? 1 : y;
+        if (isinf(y))
+            y = 1;
     }
     snprintf(call, sizeof call, "%s(%.17g, %.17g)", f->name, x, y);
     compare_parts(call, f->precise(CMPLXL(x, y)), LDBL_MANT_DIG, LDBL_MIN_EXP, ULPS);

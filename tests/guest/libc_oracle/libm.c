@@ -68,10 +68,15 @@ void case_libm(void)
     const struct function *f = &PICK(functions);
     double x = draw_double();
     const double y = draw_double(), z = draw_double();
-    x = f->one == lgamma ? fabs(x) : x; /* near its negative zeros musl's has only absolute accuracy */
+    if (f->one == lgamma)
+        x = fabs(x); /* near its negative zeros musl's has only absolute accuracy */
     errno = 0;
     const double value = f->one ? f->one(x) : f->two(x, y);
-    const char *error = fabs(value) > 0 && fabs(value) <= DBL_MIN ? "-" : error_name();
+    const char *error;
+    if (fabs(value) > 0 && fabs(value) <= DBL_MIN)
+        error = "-";
+    else
+        error = error_name();
     snprintf(call, sizeof call, "%s(%.17g, %.17g) %s", f->name, x, f->one ? 0 : y, error);
     result_near(call, rank(value), f->ulps);
     *strrchr(call, ' ') = 0;

@@ -78,7 +78,7 @@ static void report(const char *call, const char *value, int64_t tolerance)
 {
     static char line[LINE_BYTES], theirs[LINE_BYTES];
     snprintf(line, sizeof line, "%s%s", call, value);
-    for (char *at = line; (at = strchr(at, '\n'));)
+    for (char *at = strchr(line, '\n'); at; at = strchr(at, '\n'))
         *at = '~';
     if (!expected) {
         puts(line);
@@ -121,7 +121,9 @@ int main(int argc, char **argv)
 {
     char directory[] = "/tmp/oracleXXXXXX";
     bool differs = false;
-    if (argc < 3 || (argc > 3 && !(expected = fopen(argv[3], "r"))) || !mkdtemp(directory) || chdir(directory)) {
+    if (argc > 3)
+        expected = fopen(argv[3], "r");
+    if (argc < 3 || (argc > 3 && !expected) || !mkdtemp(directory) || chdir(directory)) {
         fprintf(stderr, "usage: libc_oracle SEED CASES [EXPECTED]\n");
         return 2;
     }

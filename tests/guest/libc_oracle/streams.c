@@ -77,9 +77,12 @@ static void report_file(void)
 {
     const int fd = open("file", O_RDONLY);
     unsigned sum = 0;
-    for (ssize_t count; (count = pread(fd, bytes, sizeof bytes, lseek(fd, 0, SEEK_CUR))) > 0;
-         lseek(fd, count, SEEK_CUR))
+    for (ssize_t count;; lseek(fd, count, SEEK_CUR)) {
+        count = pread(fd, bytes, sizeof bytes, lseek(fd, 0, SEEK_CUR));
+        if (count <= 0)
+            break;
         sum = sum * 7 + checksum(bytes, (size_t)count);
+    }
     result("file of %ld bytes: %u", (long)lseek(fd, 0, SEEK_CUR), sum);
     close(fd);
     unlink("file");

@@ -35,7 +35,9 @@ static int print_integer(char *to, size_t room, char *format)
     draw_format(format, "-+ #0");
     strcat(format, is_wide ? PICK(wide) : PICK(narrow));
     strcat(format, PICK(letters));
-    return is_wide ? snprintf(to, room, format, value) : snprintf(to, room, format, (int)value);
+    if (is_wide)
+        return snprintf(to, room, format, value);
+    return snprintf(to, room, format, (int)value);
 }
 
 /* %a of a long double or a subnormal number starts with another digit, and glibc drops the zeros of %#g when rounding
@@ -46,10 +48,13 @@ static int print_real(char *to, size_t room, char *format)
     const char *letter = PICK(letters);
     const bool is_hexadecimal = strchr("aA", *letter), is_long = below(4) == 0 && !is_hexadecimal;
     double value = below(50) ? draw_double() : NAN;
-    value = is_hexadecimal && fpclassify(value) == FP_SUBNORMAL ? 0 : value;
+    if (is_hexadecimal && fpclassify(value) == FP_SUBNORMAL)
+        value = 0;
     draw_format(format, strchr("gG", *letter) ? "-+ 0" : "-+ #0");
     strcat(strcat(format, is_long ? "L" : ""), letter);
-    return is_long ? snprintf(to, room, format, value / 3.0L) : snprintf(to, room, format, value);
+    if (is_long)
+        return snprintf(to, room, format, value / 3.0L);
+    return snprintf(to, room, format, value);
 }
 
 static int print_other(char *to, size_t room, char *format)
@@ -133,7 +138,8 @@ static void draw_real_text(char *text)
             sprintf(text, "e%d", (int)below(60) - 25);
         break;
     case 1: /* halfway between two doubles; musl rounds down next to half of the smallest one */
-        value = fabs(value) == 0x1p-1074 ? 1 : value;
+        if (fabs(value) == 0x1p-1074)
+            value = 1;
         sprintf(text, "%.*Le", 20 + 4 * digits, ((long double)value + nextafter(value, 0)) / 2);
         break;
     case 2: /* next to halfway between two floats */
@@ -152,7 +158,11 @@ void case_strtod(void)
     draw_real_text(text);
     errno = 0;
     const double value = strtod(text, &end);
-    const char *error = fabs(value) > 0 && fabs(value) <= 0x1p-1022 ? "-" : error_name();
+    const char *error;
+    if (fabs(value) > 0 && fabs(value) <= 0x1p-1022)
+        error = "-";
+    else
+        error = error_name();
     const long double wide = strtold(text, NULL);
     memcpy(&mantissa, &wide, sizeof mantissa);
     result("strtod [%s] %" PRIx64 " %td %s, float %" PRIx64 ", long %" PRIx64, text, bits_of(value), end - text, error,

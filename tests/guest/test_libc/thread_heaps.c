@@ -53,23 +53,27 @@ static void *use_each_function(void *unused)
     char *text = strdup("text");
     CHECK(!is_shared(text) && mallinfo().uordblks == before + malloc_usable_size(text));
     for (size_t bytes = 5; bytes < 3 * MIB; bytes += bytes / 2) {
-        CHECK((text = realloc(text, bytes)) && !strcmp(text, "text") && malloc_usable_size(text) >= bytes);
+        text = realloc(text, bytes);
+        CHECK(text && !strcmp(text, "text") && malloc_usable_size(text) >= bytes);
         free(seen = memset(malloc(bytes), 1, bytes));
         const char *zeros = seen = calloc(1, bytes);
         CHECK(!zeros[0] && !memcmp(zeros, zeros + 1, bytes - 1));
         free(seen);
     }
-    CHECK((text = realloc(text, 5)) && !strcmp(text, "text"));
+    text = realloc(text, 5);
+    CHECK(text && !strcmp(text, "text"));
     free(text);
     for (size_t alignment = 8; alignment <= MIB; alignment *= 2) {
         void *blocks[] = {memalign(alignment, 1), memalign(alignment, 1), memalign(alignment, 5000)};
         for (size_t i = 0; i < 3; i++) {
-            CHECK((seen = blocks[i]) && (uintptr_t)seen % alignment == 0 && (uintptr_t)seen % 16 == 0);
+            seen = blocks[i];
+            CHECK(seen && (uintptr_t)seen % alignment == 0 && (uintptr_t)seen % 16 == 0);
             free(seen);
         }
     }
     CHECK(mallinfo().uordblks == before);
-    CHECK((early = realloc(early, 100)) && !strcmp(early, "early"));
+    early = realloc(early, 100);
+    CHECK(early && !strcmp(early, "early"));
     free(early);
     return NULL;
 }
@@ -207,8 +211,12 @@ static void exhaust_a_limit(void)
     seen = make_list(NULL);
     setrlimit(RLIMIT_DATA, &(struct rlimit){64 * MIB, 64 * MIB});
     size_t kib = 0;
-    while (kib < 64 * 1024 && (seen = malloc(1024)))
+    while (kib < 64 * 1024) {
+        seen = malloc(1024);
+        if (!seen)
+            break;
         kib++;
+    }
     _exit(kib > 1024 && kib < 46 * 1024 ? 0 : 1);
 }
 

@@ -92,7 +92,8 @@ static void polls_that_time_out(void)
         while (made < THREADS && pthread_create(&threads[made], NULL, poll_briefly, &slave) == 0)
             made++;
         for (void *result = NULL; made > 0;)
-            quiet += pthread_join(threads[--made], &result) == 0 && result;
+            if (pthread_join(threads[--made], &result) == 0 && result)
+                quiet++;
     }
     CHECK(quiet == ROUNDS * THREADS && close(master) == 0 && close(slave) == 0);
 }

@@ -9,7 +9,8 @@ static int checks, failures;
 void check(bool good, const char *text, const char *file, int line)
 {
     checks++;
-    failures += !good;
+    if (!good)
+        failures++;
     if (!good)
         fprintf(stderr, "%s:%d: failed: %s (errno: %s)\n", file, line, text, strerror(errno));
 }

@@ -28,7 +28,8 @@ static void renamed_directory(void)
     CHECK(fstatat(directory, "other", &seen, 0) == 0 && stat("b/f", &wanted) == 0 && seen.st_ino == wanted.st_ino);
     CHECK(fstatat(directory, "f", &wanted, 0) == 0 && pthread_create(&thread, NULL, swap_names, &finished) == 0);
     for (; !__atomic_load_n(&finished, __ATOMIC_ACQUIRE); usleep(100))
-        wrong += fstatat(directory, "f", &seen, 0) || seen.st_ino != wanted.st_ino;
+        if (fstatat(directory, "f", &seen, 0) || seen.st_ino != wanted.st_ino)
+            wrong++;
     CHECK(pthread_join(thread, NULL) == 0 && wrong == 0 && close(directory) == 0);
 }
 
@@ -55,8 +56,9 @@ static void detours_beside_renames(void)
     make_chain(directory, 10, outside);
     CHECK(pthread_create(&thread, NULL, swap_names, &finished) == 0);
     for (; !__atomic_load_n(&finished, __ATOMIC_ACQUIRE); usleep(100))
-        wrong += fstatat(directory, "10", &s, 0) || renameat(AT_FDCWD, outside, directory, "in") ||
-                 fstatat(directory, "in", &s, 0) || renameat(directory, "in", AT_FDCWD, outside);
+        if (fstatat(directory, "10", &s, 0) || renameat(AT_FDCWD, outside, directory, "in") ||
+            fstatat(directory, "in", &s, 0) || renameat(directory, "in", AT_FDCWD, outside))
+            wrong++;
     CHECK(pthread_join(thread, NULL) == 0 && wrong == 0 && close(directory) == 0);
 }
 

@@ -63,7 +63,10 @@ static void exact_mathematics(void)
     for (int bits = -1074; bits < 1024; bits += 9)
         CHECK(log2(ldexp(five / 5, bits)) == bits);
     CHECK(ceil(log2((1 << 29) + zero)) == 29 && tgamma(five) == 24 && fma(tenth, 10, -1) == 0x1p-54);
-    CHECK((errno = 0, isnan(log(-five)) && errno == EDOM) && (errno = 0, isinf(log(zero)) && errno == ERANGE));
+    errno = 0;
+    CHECK(isnan(log(-five)) && errno == EDOM);
+    errno = 0;
+    CHECK(isinf(log(zero)) && errno == ERANGE);
 }
 
 static void complex_numbers(void)
@@ -345,7 +348,7 @@ static void long_relative_paths(void)
     strcpy(other, path)[BYTES - 1] = 'o';
     CHECK(close(create(path, "deep")) == 0 && stat(path, &status) == 0 && status.st_size == 4);
     CHECK(rename(path, other) == 0 && holds(other, "deep") && unlink(other) == 0);
-    for (char *slash; (slash = strrchr(path, '/'));) {
+    for (char *slash = strrchr(path, '/'); slash; slash = strrchr(path, '/')) {
         *slash = 0;
         CHECK(rmdir(path) == 0);
     }

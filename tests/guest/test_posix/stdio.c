@@ -88,8 +88,12 @@ static void signals_do_not_end_the_last_flush(void)
     close(output[1]), close(ticks[1]);
     for (int i = 0; i < 3; i++)
         CHECK(read(ticks[0], bytes, 1) == 1);
-    for (ssize_t count; (count = read(output[0], bytes, sizeof bytes)) > 0;)
+    for (;;) {
+        const ssize_t count = read(output[0], bytes, sizeof bytes);
+        if (count <= 0)
+            break;
         last = bytes[count - 1];
+    }
     CHECK(status_of(child) == 0 && last == '!' && close(output[0]) == 0 && close(ticks[0]) == 0);
 }
 
@@ -173,7 +177,8 @@ static void long_pushback(void)
     for (int i = 0; i < BYTES; i++)
         ungetc(i % 251, f);
     for (int i = BYTES; i--;)
-        right += getc(f) == i % 251;
+        if (getc(f) == i % 251)
+            right++;
     CHECK(right == BYTES && getc(f) == 'b' && ftell(f) == 2 && fclose(f) == 0);
 }
 

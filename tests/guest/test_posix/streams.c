@@ -93,7 +93,8 @@ static void appends_of_threads(void)
     for (int i = 0; i < APPENDERS; i++)
         CHECK(pthread_join(threads[i], &result) == 0 && result);
     while (read(fd, record, sizeof record) == sizeof record)
-        whole += memcmp(record, record + 1, sizeof record - 1) == 0;
+        if (memcmp(record, record + 1, sizeof record - 1) == 0)
+            whole++;
     CHECK(whole == APPENDERS * RECORDS_EACH && close(fd) == 0);
 }
 

@@ -55,7 +55,8 @@ static void dates_and_users(void)
     CHECK(timegm(&overflowing) == 951868800 && overflowing.tm_mon == 2 && overflowing.tm_mday == 1);
     int wrong = 0;
     for (time_t at = -5000000000; at < 5000000000; at += 12345677)
-        wrong += timegm(gmtime(&at)) != at;
+        if (timegm(gmtime(&at)) != at)
+            wrong++;
     CHECK(wrong == 0);
     CHECK(strcmp(getpwuid(0)->pw_name, "root") == 0 && !getpwnam("no such user"));
     FAILS(sysconf(-7), EINVAL);

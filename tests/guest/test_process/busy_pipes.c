@@ -93,8 +93,12 @@ static void busy_pipe_is_interrupted(void)
     count_signal(SIGALRM, 0);
     CHECK(setitimer(ITIMER_REAL, &(struct itimerval){{0, 20000}, {0, 20000}}, NULL) == 0);
     FAILS(read(ends[0], got, 1), EINTR);
-    for (ssize_t count; (count = write(ends[1], pattern + sent % PERIOD, MOST)) > 0;)
+    for (;;) {
+        const ssize_t count = write(ends[1], pattern + sent % PERIOD, MOST);
+        if (count <= 0)
+            break;
         sent += (size_t)count;
+    }
     CHECK(errno == EINTR && signal(SIGALRM, SIG_IGN) != SIG_ERR && close(ends[1]) == 0);
     while (take(MOST))
         continue;

@@ -163,7 +163,10 @@ static int read_flags;
 static void *read_numbers(void *unused)
 {
     uint32_t number;
-    for (ssize_t count; (count = recv(reader, &number, sizeof number, read_flags)) != 0; sched_yield()) {
+    for (;; sched_yield()) {
+        const ssize_t count = recv(reader, &number, sizeof number, read_flags);
+        if (count == 0)
+            break;
         CHECK(count < 0 ? errno == EAGAIN : count == sizeof number && number < NUMBERS);
         if (count > 0)
             __atomic_add_fetch(&times_read[number], 1, __ATOMIC_RELAXED);
@@ -293,7 +296,7 @@ static void socket_view_spares_the_server(void)
     for (uint32_t i = 0; i < SOCKET_VIEW_BYTES; i++)
         CHECK(!collected() && !polled() && take(1, MSG_DONTWAIT) < 0);
     union socket_view_state shown;
-    while (!(shown.word = state->word))
+    for (shown.word = state->word; !shown.word; shown.word = state->word)
         sched_yield();
     CHECK(shown.sequence < SOCKET_VIEW_BYTES / 2);
     put(10);

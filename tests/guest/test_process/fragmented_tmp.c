@@ -41,8 +41,8 @@ static int fragment_and_fill(int first_percent)
     while (add_small_file())
         continue;
     for (int i = 0; i < small_files; i++)
-        if (i < small_files * first_percent / 100 || i % 2)
-            removed += unlink(name_of(i)) == 0;
+        if ((i < small_files * first_percent / 100 || i % 2) && unlink(name_of(i)) == 0)
+            removed++;
     while (grow())
         continue;
     return removed;
@@ -71,7 +71,8 @@ static void fragmented_tmp_leaves_pipes_working(void)
     int ends[2], filled = 0;
     fragment_and_fill(50);
     for (int i = 0; i < PIPES; i++)
-        filled += pipe2(ends, O_NONBLOCK) == 0 && write(ends[1], block, BLOCK) == BLOCK;
+        if (pipe2(ends, O_NONBLOCK) == 0 && write(ends[1], block, BLOCK) == BLOCK)
+            filled++;
     const bool small_file_fits = add_small_file();
     remove_files();
     CHECK(filled == PIPES && small_file_fits);

@@ -81,8 +81,10 @@ int main(int argc, char **argv)
                 continue;
             int status = status_of(in_child(c->run), 0);
             dprintf(report, status ? "FAILED %s: status %#x\n" : "ok %s\n", c->name, status);
-            passed += status == 0;
-            failed += status != 0;
+            if (status == 0)
+                passed++;
+            if (status != 0)
+                failed++;
         }
     }
     unlink("file");

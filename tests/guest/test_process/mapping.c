@@ -79,8 +79,12 @@ static void generations_keep_their_own_pages(void)
     for (size_t i = 0; i < PAGES; i++)
         at[i * PAGE] = 1;
     pid_t pid = 0;
-    while (generation < GENERATIONS && (pid = fork()) == 0)
+    while (generation < GENERATIONS) {
+        pid = fork();
+        if (pid != 0)
+            break;
         generation++;
+    }
     CHECK(pid >= 0 && pipe(ends) == 0 && write(ends[1], &generation, 1) == 1);
     CHECK(read(ends[0], at + PAGE + 1, 1) == 1); /* a system call stores, too */
     for (size_t i = (size_t)generation; i < PAGES; i += GENERATIONS + 2)

@@ -287,7 +287,8 @@ static int count_exclusive_wake_ups(int head_start_ms)
     for (int i = 0; i < WAITERS; i++) {
         void *reported;
         CHECK(!pthread_join(threads[i], &reported));
-        count += reported != NULL;
+        if (reported != NULL)
+            count++;
     }
     CHECK(count > 0 && events_of(plain, contested, 0) == EPOLLIN);
     return count;

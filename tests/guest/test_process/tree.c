@@ -13,7 +13,8 @@
 static struct spawned start(struct spawn s, char *role, char *argument)
 {
     struct spawned spawned;
-    s.path = s.path ? s.path : self;
+    if (!s.path)
+        s.path = self;
     s.arguments = (char *[]){"test_process", role, argument, NULL};
     s.deadline = DEADLINE_NEVER;
     s.contained = true;
@@ -138,9 +139,11 @@ static void a_full_process_table_is_an_error(void)
 {
     int count = 0;
     CHECK(setsid() > 0);
-    for (pid_t pid; (pid = fork()) >= 0; count++)
+    for (pid_t pid = fork(); pid >= 0; pid = fork()) {
         if (pid == 0)
             idle();
+        count++;
+    }
     CHECK((errno == EAGAIN || errno == ENOMEM) && count >= 200);
     signal(SIGTERM, SIG_IGN);
     kill(0, SIGTERM);
@@ -153,7 +156,7 @@ static void a_large_executable_runs_from_a_file(void)
 {
     static char bytes[65536];
     int from = open(self, O_RDONLY), to = open("file", O_WRONLY | O_CREAT | O_TRUNC, 0644);
-    for (ssize_t count; (count = read(from, bytes, sizeof bytes)) > 0;)
+    for (ssize_t count = read(from, bytes, sizeof bytes); count > 0; count = read(from, bytes, sizeof bytes))
         CHECK(write(to, bytes, (size_t)count) == count);
     CHECK(ftruncate(to, 17 << 20) == 0 && realpath("file", bytes));
     struct spawn_end end = finish(start((struct spawn){.path = bytes}, "--touch", "1"));

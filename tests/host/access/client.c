@@ -74,10 +74,15 @@ static yyjson_val *parse_lines(const char *text)
     static char array[sizeof response.body + 2];
     static yyjson_doc *document;
     size_t bytes = (size_t)snprintf(array, sizeof array, "[%s", text), lines = 0;
-    for (char *at = array; (at = strchr(at, '\n')); lines++)
+    for (char *at = array;; lines++) {
+        at = strchr(at, '\n');
+        if (!at)
+            break;
         *at = ',';
+    }
     CHECK(!text[0] || text[strlen(text) - 1] == '\n');
-    bytes -= lines > 0;
+    if (lines > 0)
+        bytes--;
     array[bytes++] = ']';
     yyjson_doc_free(document);
     document = yyjson_read(array, bytes, 0);
@@ -110,7 +115,8 @@ static int open_descriptors(void)
 {
     int count = 0;
     for (int fd = 0; fd < 64; fd++)
-        count += fcntl(fd, F_GETFD) >= 0;
+        if (fcntl(fd, F_GETFD) >= 0)
+            count++;
     return count;
 }
 

@@ -28,7 +28,8 @@ static struct key *find(const char *name)
     {
         if (k->revision && strcmp(k->name, name) == 0)
             return k;
-        unused = k->revision ? unused : k;
+        if (!k->revision)
+            unused = k;
     }
     CHECK(unused);
     return unused;
@@ -86,7 +87,9 @@ err_t cluster_put(handle_t cluster, uint64_t deadline, uint64_t if_revision, con
                   uint32_t bytes, uint64_t *revision_out)
 {
     const err_t err = admit(cluster, name, true);
-    return err ? err : change(name, if_revision, value, bytes, revision_out);
+    if (err)
+        return err;
+    return change(name, if_revision, value, bytes, revision_out);
 }
 
 err_t cluster_del(handle_t cluster, uint64_t deadline, uint64_t if_revision, const char *name, uint64_t *revision_out)

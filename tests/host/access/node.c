@@ -6,6 +6,7 @@
 #include "world.h"
 
 #include <base/levels.h>
+#include <base/try.h>
 #include <errno.h>
 #include <idl/control.h>
 #include <idl/file.h>
@@ -94,7 +95,9 @@ err_t shoal_cluster_narrow(handle_t cluster, uint64_t deadline, uint32_t classes
 
 err_t lease_find(const char *id, uint64_t deadline, handle_t *endpoint_out)
 {
-    return strcmp(id, "known") == 0 ? new_handle(0, NULL, endpoint_out) : E_NOT_FOUND;
+    if (strcmp(id, "known") != 0)
+        return E_NOT_FOUND;
+    return new_handle(0, NULL, endpoint_out);
 }
 
 err_t broker_call(handle_t authority, const struct self_request *request, struct self_answer *answer_out)
@@ -113,8 +116,8 @@ WRAP(time_t, time, (time_t * unused))
 err_t os_spawn_role(struct spawn *s, bool user)
 {
     world->spawned.as_user = user;
-    const err_t err = new_handle(0, NULL, &s->service);
-    return err ? err : new_handle(0, NULL, &s->handles[STARTUP_NAMES]);
+    TRY(new_handle(0, NULL, &s->service));
+    return new_handle(0, NULL, &s->handles[STARTUP_NAMES]);
 }
 
 static _Noreturn void run_child(const struct spawn *s, handle_t cluster)
@@ -138,7 +141,9 @@ err_t os_spawn(const struct spawn *s, struct spawned *spawned_out)
     world->spawned.cluster = identity_of(cluster);
     world->spawned.system_rights = s->handles[STARTUP_SYSTEM] ? handle_rights(s->handles[STARTUP_SYSTEM]) : 0;
     world->spawned.supervisor = s->handles[STARTUP_SUPERVISOR];
-    CHECK(!child && (child = fork()) >= 0);
+    CHECK(!child);
+    child = fork();
+    CHECK(child >= 0);
     if (!child)
         run_child(s, cluster);
     return E_OK;
@@ -166,7 +171,7 @@ err_t file_poll(handle_t file, uint64_t deadline, uint32_t events, uint64_t bits
 /* ---- libssh: a key is its text ---- */
 
 int ssh_init(void) { return SSH_OK; }
-int ssh_pki_import_pubkey_base64(const char *text, enum ssh_keytypes_e type, ssh_key *key) { return (*key = (ssh_key)strdup(text)) ? SSH_OK : SSH_ERROR; }
+int ssh_pki_import_pubkey_base64(const char *text, enum ssh_keytypes_e type, ssh_key *key) { *key = (ssh_key)strdup(text); return *key ? SSH_OK : SSH_ERROR; }
 void ssh_key_free(ssh_key key) { free(key); }
 void ssh_clean_pubkey_hash(unsigned char **hash) { free(*hash); }
 char *ssh_get_fingerprint_hash(enum ssh_publickey_hash_type type, unsigned char *hash, size_t bytes) { return strndup((char *)hash, bytes); }
@@ -182,7 +187,8 @@ enum ssh_keytypes_e ssh_key_type_from_name(const char *name)
 int ssh_get_publickey_hash(ssh_key key, enum ssh_publickey_hash_type type, unsigned char **hash, size_t *bytes)
 {
     *bytes = 32;
-    return (*hash = calloc(1, *bytes)) && strncpy((char *)*hash, (char *)key, *bytes) ? SSH_OK : SSH_ERROR;
+    *hash = calloc(1, *bytes);
+    return *hash && strncpy((char *)*hash, (char *)key, *bytes) ? SSH_OK : SSH_ERROR;
 }
 
 /* ---- the host's files. Home directories always exist, and belong to the admin. ---- */

@@ -36,7 +36,9 @@ static __attribute__((format(printf, 2, 3))) err_t called(struct control *c, con
         world->caller = identity_of(c->cluster);
     if (!fault_now())
         return E_OK;
-    return c ? control_fail(c, E_NOT_DELIVERED, "%s", AWKWARD) : E_NOT_DELIVERED;
+    if (!c)
+        return E_NOT_DELIVERED;
+    return control_fail(c, E_NOT_DELIVERED, "%s", AWKWARD);
 }
 
 /* A job's or a store's row. */
@@ -55,7 +57,9 @@ err_t control_job_logs(struct control *c, const struct job_row *job, const struc
 {
     for (uint64_t i = 0; i < q->tail_bytes; i++)
         fputc('x', out);
-    return q->all ? control_fail(c, E_IO, "%s", AWKWARD) : called(c, " logs %d", (int)q->rank);
+    if (q->all)
+        return control_fail(c, E_IO, "%s", AWKWARD);
+    return called(c, " logs %d", (int)q->rank);
 }
 
 err_t control_node_label(struct control *c, const char *node, char *const *changes)
@@ -133,7 +137,8 @@ void control_storage_json(struct json *j, const struct control_storage *storage)
 void control_versions_json(struct json *j, const struct control_versions *v) { row(j, E_OK); }
 void control_status_json(struct json *j, const char *key, const struct cluster_status *status) {}
 err_t shoal_node_number(handle_t cluster, uint64_t deadline, const char *word, uint32_t *node) { return E_OK; }
-err_t control_nodes_read(handle_t cluster, uint64_t deadline, struct control_nodes *list) { if ((list->rows = malloc(sizeof *list->rows))) list->rows[list->count++] = (struct cluster_node){.node = 1, .state = 1, .name = "a\"b\\\n"}; return E_OK; }
+err_t control_nodes_read(handle_t cluster, uint64_t deadline, struct control_nodes *list) { list->rows = malloc(sizeof *list->rows);
+if (list->rows) list->rows[list->count++] = (struct cluster_node){.node = 1, .state = 1, .name = "a\"b\\\n"}; return E_OK; }
 void shoal_locks_begin(struct shoal_locks *locks, handle_t cluster) {}
 err_t shoal_locks_next(struct shoal_locks *locks, uint64_t deadline, const struct cluster_lock **lock) { return E_NOT_FOUND; }
 err_t lease_acquire(const struct lease_request *r, uint64_t *fence) { *fence = UINT64_MAX; return called(NULL, "acquire %s %lu", r->lock, r->ttl_ms); }

@@ -32,7 +32,8 @@ static unsigned count_keys(void)
 {
     unsigned count = 0;
     for (size_t i = 0; i < COUNT_OF(world->keys); i++)
-        count += world->keys[i].revision != 0;
+        if (world->keys[i].revision != 0)
+            count++;
     return count;
 }
 

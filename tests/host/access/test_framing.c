@@ -14,8 +14,12 @@ static const char *statuses(const char *text)
 {
     static char list[64];
     list[0] = 0;
-    for (const char *at = converse(text, piece_bytes); (at = strstr(at, "HTTP/1.1 ")); at++)
+    for (const char *at = converse(text, piece_bytes);; at++) {
+        at = strstr(at, "HTTP/1.1 ");
+        if (!at)
+            break;
         strncat(list, at + strlen("HTTP/1.1 "), strlen("200 "));
+    }
     return list;
 }
 

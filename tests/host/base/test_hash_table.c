@@ -17,10 +17,16 @@ static void check_item(uint32_t i)
     uint32_t found = 0, visited = 0, all = 0;
     for (struct hash_link *at = hash_find(&table, i % HASHES); at; at = hash_find_next(at)) {
         CHECK_EQUAL((HASH_ITEM(at, struct item, link) - items) % HASHES, i % HASHES);
-        found += at == &items[i].link;
+        if (at == &items[i].link)
+            found++;
     }
-    for (struct hash_link *at = NULL; (at = hash_after(&table, at)); all++)
-        visited += at == &items[i].link;
+    for (struct hash_link *at = NULL;; all++) {
+        at = hash_after(&table, at);
+        if (!at)
+            break;
+        if (at == &items[i].link)
+            visited++;
+    }
     CHECK(found == items[i].is_in && visited == found && all == table.count);
 }
 

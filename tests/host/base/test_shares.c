@@ -57,7 +57,8 @@ static void test_many_accounts_cause_few_reports(void)
     struct share_reports reports = {0};
     uint32_t count = 0;
     for (uint32_t user = CAROL; user < CAROL + 100; user++)
-        count += share_report_is_due(&reports, user, "locks", user);
+        if (share_report_is_due(&reports, user, "locks", user))
+            count++;
     CHECK_EQUAL(count, SHARE_REPORTS);
 }
 

@@ -93,8 +93,12 @@ int command(command_run *run, const char *line)
 uint32_t output_count(const char *text)
 {
     uint32_t count = 0;
-    for (const char *at = world.output; (at = strstr(at, text)); at++)
+    for (const char *at = world.output;; at++) {
+        at = strstr(at, text);
+        if (!at)
+            break;
         count++;
+    }
     return count;
 }
 

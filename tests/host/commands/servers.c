@@ -117,7 +117,8 @@ const struct job_node_row *control_job_node(const struct control_job_nodes *node
 {
     static struct job_node_row row;
     row.tasks = world.now_ns < world.nodes[node].busy_until_ns;
-    row.tasks += world.nodes[node].has_service && !world.nodes[node].is_evicted;
+    if (world.nodes[node].has_service && !world.nodes[node].is_evicted)
+        row.tasks++;
     row.drained = world.nodes[node].role == CLUSTER_MEMBERS_DRAIN;
     return &row;
 }

@@ -127,7 +127,8 @@ err_t cluster_members(handle_t service, uint64_t deadline, uint32_t action, uint
     if (action == CLUSTER_MEMBERS_DRAIN && world.on_drain)
         world.on_drain(node);
     for (uint32_t other = 1; other <= CLUSTER_NODES_MAX; other++)
-        drained += world.nodes[other].role == CLUSTER_MEMBERS_DRAIN;
+        if (world.nodes[other].role == CLUSTER_MEMBERS_DRAIN)
+            drained++;
     world.most_drained = (uint32_t)larger(world.most_drained, drained);
     return E_OK;
 }
@@ -147,7 +148,8 @@ err_t cluster_reboot(handle_t service, uint64_t deadline, uint32_t node)
     CHECK(world.now_ns >= n->busy_until_ns && !world.nodes[world.self].boots);
     for (const struct mock_node *other = world.nodes; other <= world.nodes + CLUSTER_NODES_MAX; other++) {
         const bool is_away = world.now_ns < other->back_ns;
-        away += is_away;
+        if (is_away)
+            away++;
         CHECK(!is_away || (!is_essential(n) && !is_essential(other)));
         CHECK(!is_essential(n) || !other->has_store || world.now_ns >= other->back_ns + REPAIR_NS);
     }

@@ -80,7 +80,8 @@ static void add_record(struct message *m, const char *record, size_t length)
 {
     memcpy(m->bytes + m->length, record, length);
     m->length += length;
-    m->bytes[ANSWERS - 1] += ++m->bytes[ANSWERS] == 0;
+    if (++m->bytes[ANSWERS] == 0)
+        m->bytes[ANSWERS - 1]++;
 }
 
 static void reply(const struct message *m)

@@ -116,7 +116,8 @@ handle_t server_for(enum server_kind server, uint32_t id)
     static handle_t admin;
     if (server == TO_ERRORS)
         return ERRORS;
-    admin = admin ? admin : server_endpoint(OWNER_ADMIN);
+    if (!admin)
+        admin = server_endpoint(OWNER_ADMIN);
     return id == OWNER_ADMIN ? admin : data;
 }
 

@@ -27,7 +27,8 @@ uint32_t kept_count(void)
 {
     uint32_t count = 0;
     for (uint32_t i = 0; i < PAIRS; i++)
-        count += pairs[i].memory != HANDLE_NONE;
+        if (pairs[i].memory != HANDLE_NONE)
+            count++;
     return count;
 }
 

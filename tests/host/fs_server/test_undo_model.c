@@ -91,7 +91,8 @@ static void read_item(const char *path, struct item *n)
     n->modified_ns = a.modified_ns;
     n->sum = checksum(array_slice(&bytes), 0);
     EACH (const uint8_t, byte, bytes) {
-        n->fresh_bytes += *byte == fresh;
+        if (*byte == fresh)
+            n->fresh_bytes++;
     }
     array_free(&bytes);
 }
@@ -193,7 +194,9 @@ static err_t task_open(const char *path)
     *file = HANDLE_NONE;
     TRY(names_open(data, NEVER, OPEN_WRITE | flags[below(4)], 0644, path, file, NULL, NULL));
     task_write(*file, below(3) ? FILE_OFFSET_OWN : pick_offset());
-    return below(2) ? file_sync(*file, NEVER) : E_OK;
+    if (below(2))
+        return file_sync(*file, NEVER);
+    return E_OK;
 }
 
 static err_t task_mark_file(const char *path)
@@ -340,7 +343,8 @@ static void other_step(void)
     if (choice < 4) {
         trace("other", "write", path, "", other_write(fs, path));
     } else if (choice < 5) {
-        if (!(err = make_directory(fs, path)))
+        err = make_directory(fs, path);
+        if (!err)
             note_name(path);
         trace("other", "mkdir", path, "", err);
     } else if (choice < 6 && exists) {
@@ -353,7 +357,8 @@ static void other_step(void)
         trace("other", "remove", path, "", err);
     } else if (exists && path_describe(fs, to, &a) == E_NO_ENTRY) {
         const bool is_older = is_older_name(path);
-        if (!(err = path_rename(fs, path, to))) {
+        err = path_rename(fs, path, to);
+        if (!err) {
             note_name(to);
             note_touch(to)->has_lost_older_name |= is_older;
             has_taken_written_file |= is_written;
@@ -520,7 +525,9 @@ static const struct item *hold_a_file(struct opener *holder)
     if (company != SHARING || below(3) || n == lost.at + lost.count || n->is_kept || n->kind != FILE_REGULAR)
         return NULL;
     OK(opener_open(below(2) ? on(home) : elsewhere(), n->path, locks ? OPEN_READ : OPEN_WRITE, 0, NO_FENCE, holder));
-    const err_t err = locks ? lock_whole(holder, FILE_LOCK_SHARED, LOCK_TRY) : E_OK;
+    err_t err = E_OK;
+    if (locks)
+        err = lock_whole(holder, FILE_LOCK_SHARED, LOCK_TRY);
     trace("other", locks ? "lock" : "open", n->path, "", err);
     return n;
 }
@@ -610,8 +617,10 @@ int main(int argc, char **argv)
     }
     for (; passed + failed < seeds && !(stops && failed); seed++) {
         const bool has_passed = machine_boot("the model", run_model, seed);
-        passed += has_passed;
-        failed += !has_passed;
+        if (has_passed)
+            passed++;
+        if (!has_passed)
+            failed++;
     }
     printf("%lu passed, %lu failed\n", passed, failed);
     return failed != 0;

@@ -7,8 +7,10 @@
 
 static void read_image(uint8_t *bytes, size_t count)
 {
-    const struct record *r;
-    for (size_t at = 0; at < count && (r = image_record_at(bytes, count, &at));) {
+    for (size_t at = 0; at < count;) {
+        const struct record *r = image_record_at(bytes, count, &at);
+        if (!r)
+            break;
         MUST(at <= count && at % 8 == 0);
         if (r->kind == RECORD_NODE)
             MUST(strlen(((const struct saved_node *)(r + 1))->path) < r->bytes);

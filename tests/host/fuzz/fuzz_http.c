@@ -33,7 +33,7 @@ void fuzz_handler(struct exchange *x)
     MUST(range.count > 0 && range.first < 1000 && range.count <= 1000 - range.first);
     if (!x->body) {
         response_stream(x);
-        for (ssize_t count; (count = x->transport->read(x, part)) > 0;)
+        for (ssize_t count = x->transport->read(x, part); count > 0; count = x->transport->read(x, part))
             fwrite(part, 1, (size_t)count, x->json.out);
     } else if (x->body_bytes) {
         MUST(!body_json(x) == (x->error[0] != 0));
@@ -63,7 +63,8 @@ err_t role_open(struct identity *who)
 
 void role_close(struct identity *who)
 {
-    open_roles -= who->role != ROLE_NONE;
+    if (who->role != ROLE_NONE)
+        open_roles--;
 }
 
 size_t tls_read(struct tls *tls, char *to, size_t capacity)

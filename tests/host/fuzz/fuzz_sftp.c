@@ -60,8 +60,12 @@ static void confine(char *path)
 {
     if (path && path[0] == '/')
         path[0] = '_';
-    while (path && (path = strstr(path, "..")))
+    while (path) {
+        path = strstr(path, "..");
+        if (!path)
+            break;
         *path = '_';
+    }
 }
 
 // NOLINTBEGIN(bugprone-reserved-identifier): the linker's names for --wrap
@@ -93,7 +97,7 @@ static void remove_tree(int parent, const char *name)
     MUST(fchmodat(parent, name, 0700, 0) == 0);
     DIR *folder = fdopendir(openat(parent, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW));
     MUST(folder);
-    for (const struct dirent *entry; (entry = readdir(folder));)
+    for (const struct dirent *entry = readdir(folder); entry; entry = readdir(folder))
         if (strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0)
             remove_tree(dirfd(folder), entry->d_name);
     closedir(folder);

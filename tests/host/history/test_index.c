@@ -99,10 +99,12 @@ static uint32_t check_queries(void)
         if (r.owner)
             history_owners_add(&r.query.owners, r.owner);
         for (uint32_t n = 0; n <= JOBS; n++)
-            expected += model[n].token && matches(&r, &model[n]);
+            if (model[n].token && matches(&r, &model[n]))
+                expected++;
         CHECK_EQUAL(history_search(&r.query, count_match, &r), 0);
         CHECK_EQUAL(r.found, expected);
-        most = r.visited > most ? r.visited : most;
+        if (r.visited > most)
+            most = r.visited;
     }
     return most;
 }
@@ -139,7 +141,9 @@ struct copy {
 static void save(const char *path, struct copy *copy)
 {
     FILE *file = fopen(path, "r");
-    CHECK(file && (copy->count = fread(copy->bytes, 1, sizeof copy->bytes, file)) && fclose(file) == 0);
+    CHECK(file);
+    copy->count = fread(copy->bytes, 1, sizeof copy->bytes, file);
+    CHECK(copy->count && fclose(file) == 0);
 }
 
 static void restore(const char *path, const struct copy *copy, size_t count)

@@ -164,7 +164,8 @@ static void random_path(char path[PATH_BYTES], bool existing)
             fits = stat(path + 1, &status) == 0 && S_ISDIR(status.st_mode);
             end += sprintf(end, "/%c", "abcd"[below(4)]);
         }
-        fits = existing ? lstat(path + 1, &status) == 0 : fits;
+        if (existing)
+            fits = lstat(path + 1, &status) == 0;
     }
 }
 

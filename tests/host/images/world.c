@@ -77,8 +77,11 @@ err_t world_mount(handle_t *root_out)
     struct layer *l;
     content.users++;
     err_t err = layer_create(&content, handle_new(OBJECT_ENDPOINT, NULL, NULL), OWNER_USER_ROLE, &l);
-    if (!err && (err = object_create(l, NULL, 0, root_out)))
-        layer_destroy(l);
+    if (!err) {
+        err = object_create(l, NULL, 0, root_out);
+        if (err)
+            layer_destroy(l);
+    }
     return err;
 }
 
@@ -111,7 +114,9 @@ struct request *request_on(handle_t object)
     static struct server server = {.context = &worker};
     static struct request request = {.server = &server};
     struct handle_info info;
-    CHECK(os_handle_info(object, &info) == E_OK && (worker.object = object_hold(info.badge)));
+    CHECK(os_handle_info(object, &info) == E_OK);
+    worker.object = object_hold(info.badge);
+    CHECK(worker.object);
     object_release(worker.object); /* the handle still holds it */
     layer_trim(worker.object->layer);
     return &request;

@@ -100,9 +100,10 @@ static void check_receiving(void)
 
 static uint32_t fill_transmit_ring(uint32_t number)
 {
-    for (void *room; (room = nic->send_room(nic->context)); number++) {
+    for (void *room = nic->send_room(nic->context); room; room = nic->send_room(nic->context)) {
         memset(room, (int)number, length_of(number));
         nic->send(nic->context, length_of(number));
+        number++;
     }
     nic->send_end(nic->context);
     return number;

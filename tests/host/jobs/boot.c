@@ -98,7 +98,8 @@ void machine_boot(const char *name, void (*test)(void), bool is_new)
     const pid_t child = fork();
     if (!child) {
         const char *given = getenv("SEED");
-        the_kernel.seed = given ? (unsigned)strtoul(given, NULL, 10) : the_kernel.seed;
+        if (given)
+            the_kernel.seed = (unsigned)strtoul(given, NULL, 10);
         the_kernel.calendar_ns += (uint64_t)time(NULL) * 1000 * MS_NS; /* the host dates the files */
         system_boot();
         thread_create(run_server, NULL, true);

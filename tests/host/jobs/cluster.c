@@ -41,7 +41,8 @@ void cluster_boot(bool is_new)
     *cluster = (struct cluster){.level = is_new ? SCHED_LEVEL_HISTORY : cluster->level,
                                 .keys_max = KEYS_MAX,
                                 .key_count = is_new ? 0 : cluster->key_count};
-    tables->used = is_new ? 0 : tables->used;
+    if (is_new)
+        tables->used = 0;
 }
 
 static void note_change(enum cluster_watched watched)

@@ -125,7 +125,8 @@ ssize_t __wrap_write(int fd, const void *from, size_t bytes)
         return __real_write(fd, from, bytes);
     if (!faults.space)
         return fail_with(ENOSPC);
-    bytes = bytes < faults.space ? bytes : faults.space;
+    if (bytes >= faults.space)
+        bytes = faults.space;
     faults.space -= bytes;
     return __real_write(fd, from, bytes);
 }

@@ -68,7 +68,8 @@ static void print(struct process *p, uint64_t left)
     err_t err = file_write(p->output, os_deadline_ms(3000), FILE_OFFSET_OWN, text, count, NULL);
     p->offset += err ? 0 : count;
     processes.written += err ? 0 : count;
-    processes.write_errors += err && err != E_UNKNOWN && err != E_NOT_DELIVERED;
+    if (err && err != E_UNKNOWN && err != E_NOT_DELIVERED)
+        processes.write_errors++;
     if (!err && count % 8 == 0)
         (void)file_write(p->errors, os_deadline_ms(3000), FILE_OFFSET_OWN, "!\n", 2, NULL);
     p->is_writing = false;
@@ -240,7 +241,9 @@ err_t control_conclusion(handle_t service, uint64_t deadline, uint32_t *cause_ou
     *share_out = 0;
     *memory_kills_out = processes.memory_kills;
     *is_final_out = true;
-    return err ? err : control_usage(service, deadline, peak_bytes_out, peak_bytes_out, cpu_ns_out);
+    if (err)
+        return err;
+    return control_usage(service, deadline, peak_bytes_out, peak_bytes_out, cpu_ns_out);
 }
 
 err_t control_terminate(handle_t service, uint64_t deadline, uint32_t signal, uint32_t *running_out)
@@ -252,7 +255,9 @@ err_t control_terminate(handle_t service, uint64_t deadline, uint32_t signal, ui
 
 err_t control_signal_tree(handle_t service, uint64_t deadline, uint32_t signal, bool itself, bool descendants)
 {
-    return itself ? send_signal(handle_data(service), signal) : E_OK;
+    if (itself)
+        return send_signal(handle_data(service), signal);
+    return E_OK;
 }
 
 err_t control_notify_descendants(handle_t service, uint64_t deadline, uint32_t signal)
@@ -280,7 +285,9 @@ err_t __wrap_capture_load(handle_t service, uint64_t deadline, uint32_t what, ui
 {
     if (what == SAVED_DISK_ERRORS)
         *number_out = processes.have_disk_errors;
-    return what == SAVED_TASK ? os_create(HANDLE_NONE, OBJECT_BUDGET, 0, 0, 0, made_out) : E_OK;
+    if (what == SAVED_TASK)
+        return os_create(HANDLE_NONE, OBJECT_BUDGET, 0, 0, 0, made_out);
+    return E_OK;
 }
 
 err_t names_pipe(handle_t service, uint64_t deadline, handle_t *read_end_out, handle_t *write_end_out)

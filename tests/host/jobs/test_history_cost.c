@@ -69,7 +69,8 @@ static void note_job(const struct job_summary *job, void *context)
     struct answer *answer = context;
     CHECK(job->row.id > answer->last);
     answer->last = job->row.id;
-    answer->first = answer->count++ ? answer->first : job->row.id;
+    if (!answer->count++)
+        answer->first = job->row.id;
 }
 
 static uint64_t cost_of_list(struct control_job_filter filter, uint64_t count, uint64_t first)

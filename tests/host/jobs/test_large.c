@@ -43,7 +43,9 @@ static err_t send_as(uint32_t classes, uint64_t *job_out)
     uint32_t bytes;
     draft.spec.token++;
     const err_t err = spec_send(link, &draft.spec, message, &bytes);
-    return err ? err : scheduler_submit(link.scheduler, NEVER, message, bytes, authority_of(classes), job_out, refusal);
+    if (err)
+        return err;
+    return scheduler_submit(link.scheduler, NEVER, message, bytes, authority_of(classes), job_out, refusal);
 }
 
 static void check_inputs(uint64_t job)
@@ -112,7 +114,8 @@ static void test_other_accounts_get_no_variables_or_hashes(void)
     CHECK(!spec_fetch(other, job, SPEC_CURRENT, &encoded, &bytes) && sched_spec_decode(encoded, bytes, &seen));
     SCHED_EACH_ITEM(input, &seen, SCHED_FILE)
     {
-        inputs += strspn(input, "0") == SCHED_HASH_CHARS;
+        if (strspn(input, "0") == SCHED_HASH_CHARS)
+            inputs++;
     }
     CHECK(inputs == 200 && !memchr(seen.items, '!', seen.items_bytes));
     free(encoded);

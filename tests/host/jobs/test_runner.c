@@ -65,7 +65,8 @@ static void test_ends(void)
 
 static void count_running(const struct task_row *task, void *count)
 {
-    *(uint32_t *)count += task->state == TASK_RUNNING;
+    if (task->state == TASK_RUNNING)
+        (*(uint32_t *)count)++;
 }
 
 static uint32_t running_tasks(uint64_t job)

@@ -16,7 +16,8 @@ static void test_a_month_keeps_its_mean_and_a_brief_peak(void)
     CHECK(series_is_valid(&series) && series_count(&series) > SERIES_POINTS / 2);
     for (uint32_t i = 0; i < series_count(&series); i++) {
         CHECK_EQUAL(series.points[i].millicores, 128000);
-        peaks += series.points[i].pages == peak / SERIES_PAGE;
+        if (series.points[i].pages == peak / SERIES_PAGE)
+            peaks++;
     }
     CHECK_EQUAL(peaks, 1);
 }

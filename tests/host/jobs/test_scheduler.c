@@ -120,8 +120,10 @@ static void test_malformed_messages(void)
         memset(os_ipc_buffer()->bytes, rand_r(&seed) % 3 - 1, length);
         const err_t err = os_call(servers[service == JOBS_SERVICE], &m, os_deadline_ms(10));
         CHECK(!err || op == SCHEDULER_OP_WAIT);
-        accepted += !err && TAG_OP(m.tag) == E_OK;
-        rejected += !err && TAG_OP(m.tag) == E_BAD_MESSAGE;
+        if (!err && TAG_OP(m.tag) == E_OK)
+            accepted++;
+        if (!err && TAG_OP(m.tag) == E_BAD_MESSAGE)
+            rejected++;
     }
     CHECK(accepted > 100 && rejected > 100);
     CHECK(first_task(job).state == TASK_RUNNING && processes.tasks_started == 1);
@@ -295,7 +297,8 @@ static void test_more_jobs_than_the_tables_keep(void)
 
 static void count_attempt(const struct task_attempt *attempt, void *count)
 {
-    *(uint32_t *)count += attempt->outcome == ATTEMPT_FAILED && attempt->code == 9;
+    if (attempt->outcome == ATTEMPT_FAILED && attempt->code == 9)
+        (*(uint32_t *)count)++;
 }
 
 static void test_a_large_array_keeps_every_failure(void)

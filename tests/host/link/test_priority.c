@@ -5,7 +5,8 @@ static uint32_t consensus_messages;
 
 static void count(struct node *n, uint32_t from, const struct link_event *event)
 {
-    consensus_messages += event->channel == LINK_RAFT;
+    if (event->channel == LINK_RAFT)
+        consensus_messages++;
 }
 
 /* Node 0 has sent some frames of a long message to node 1. Its next frame must carry the consensus message. */

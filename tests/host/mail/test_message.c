@@ -89,7 +89,8 @@ static void check_lines(const char *text)
         CHECK(strncmp(line, " =?UTF-8?Q?=8", 13) != 0 &&
               strncmp(line, " =?UTF-8?Q?=B", 13) != 0); /* half a character */
         is_header &= end != line;
-        fields += is_header && *line != ' ';
+        if (is_header && *line != ' ')
+            fields++;
     }
     CHECK_EQUAL(fields, 9);
 }

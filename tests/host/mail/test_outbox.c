@@ -65,11 +65,13 @@ static void test_a_flood_becomes_digests_and_delays_no_colleague(void)
     for (uint32_t second = 0; notices < 100000; second++, now_ms += 1000) {
         add(ANN, "", second < 2000 ? 50 : 0);
         add(BOB, "", second % 60 == 0);
-        for (struct outbox_mail mail; (mail = next()).count; outbox_settle(&outbox, mail, now_ms)) {
+        for (struct outbox_mail mail = next(); mail.count; mail = next()) {
             const bool is_anns = mail.route->owner->user == ANN;
             CHECK(is_anns || (mail.count == 1 && second % 60 == 0));
-            mails += is_anns;
+            if (is_anns)
+                mails++;
             notices += is_anns ? mail.count : 0;
+            outbox_settle(&outbox, mail, now_ms);
         }
         outbox_prune(&outbox, now_ms);
         CHECK(outbox.count < 1680); /* her share of the queue */
@@ -83,8 +85,10 @@ static void test_many_addresses_do_not_raise_the_rate(void)
     begin();
     for (char address[16]; snprintf(address, sizeof address, "a%u", outbox.count), outbox.count < 300;)
         add(ANN, address, 1);
-    for (struct outbox_mail mail; (mail = next()).count; mails++)
+    for (struct outbox_mail mail = next(); mail.count; mail = next()) {
         CHECK(outbox_defer(&outbox, mail, now_ms));
+        mails++;
+    }
     CHECK_EQUAL(mails, OUTBOX_BURST);
     CHECK_EQUAL(outbox_next(&outbox, now_ms, &(struct outbox_mail){0}), now_ms + OUTBOX_INTERVAL_MS);
     now_ms += OUTBOX_INTERVAL_MS;

@@ -36,7 +36,9 @@ err_t supervisor_driver(handle_t service, uint64_t deadline, const char *device_
 
 err_t supervisor_find(handle_t service, uint64_t deadline, const char *name, handle_t *endpoint_out)
 {
-    return strcmp(name, "nic1") == 0 ? E_NOT_FOUND : os_create(HANDLE_NONE, OBJECT_ENDPOINT, 0, 0, 0, endpoint_out);
+    if (strcmp(name, "nic1") == 0)
+        return E_NOT_FOUND;
+    return os_create(HANDLE_NONE, OBJECT_ENDPOINT, 0, 0, 0, endpoint_out);
 }
 
 err_t supervisor_patience(handle_t service, uint64_t deadline, const char *name, uint32_t *left_ms_out)
@@ -109,7 +111,8 @@ void nic_set_link(bool up)
 
 static void put_frame(const void *frame, uint32_t bytes, uint16_t flags)
 {
-    shared->rx_dropped += ring_put(&rx, &(struct netdev_frame){.flags = flags}, head_bytes(), frame, bytes) != E_OK;
+    if (ring_put(&rx, &(struct netdev_frame){.flags = flags}, head_bytes(), frame, bytes) != E_OK)
+        shared->rx_dropped++;
     if (ring_must_wake_consumer(&rx))
         os_signal(to_server, NETDEV_BIT_DATA);
 }
@@ -283,9 +286,12 @@ static void note_watched_arp(const uint8_t *arp)
 {
     const uint32_t target = get_big_endian(arp + ARP_TARGET + MAC_BYTES, 4);
     const uint32_t sender = get_big_endian(arp + ARP_SENDER + MAC_BYTES, 4);
-    nic.watched_probes += !sender && target == nic.watched;
-    nic.watched_announcements += sender == nic.watched && target == nic.watched;
-    nic.watched_replies += sender == nic.watched && get_big_endian(arp + ARP_OPERATION, 2) == ARP_REPLY;
+    if (!sender && target == nic.watched)
+        nic.watched_probes++;
+    if (sender == nic.watched && target == nic.watched)
+        nic.watched_announcements++;
+    if (sender == nic.watched && get_big_endian(arp + ARP_OPERATION, 2) == ARP_REPLY)
+        nic.watched_replies++;
     if (target == nic.watched && nic.claims_watched)
         nic_receive_arp_reply(target);
 }
@@ -307,7 +313,8 @@ static void take_frame(uint8_t *frame, uint32_t bytes)
     }
     if (type != TYPE_IPV4)
         return;
-    nic.watched_packets += get_big_endian(packet + IPV4_FROM, 4) == nic.watched;
+    if (get_big_endian(packet + IPV4_FROM, 4) == nic.watched)
+        nic.watched_packets++;
     if (packet[IPV4_PROTOCOL] == PROTOCOL_UDP && !get_big_endian(packet + IPV4_FRAGMENT, 2))
         note_datagram(packet, bytes - ETHERNET_BYTES);
     if (get_big_endian(packet + IPV4_TO, 4) != OTHER_IPV4)

@@ -94,7 +94,8 @@ static inline uint32_t streams_finish(struct stream *streams, uint32_t count)
         for (struct stream *s = streams; s < streams + count; s++) {
             stream_send(s);
             stream_receive(s);
-            finished += s->received == s->total;
+            if (s->received == s->total)
+                finished++;
         }
         if (finished == count)
             return ms;

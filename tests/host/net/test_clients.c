@@ -27,8 +27,11 @@ static bool counts(handle_t own, enum socket_type type, const struct socket_addr
     caller_mark.task = TASK;
     for (bool has_counted = false;; has_counted = true) {
         the_kernel.holds_tasks = !has_counted;
-        const err_t err = type == SOCKET_STREAM ? socket_accept(own, WAIT, &accepted, NULL, NULL)
-                                                : file_read(own, WAIT, 0, 1, &byte, 1, NULL);
+        err_t err;
+        if (type == SOCKET_STREAM)
+            err = socket_accept(own, WAIT, &accepted, NULL, NULL);
+        else
+            err = file_read(own, WAIT, 0, 1, &byte, 1, NULL);
         if (!err)
             return has_counted;
         CHECK(err == E_INTERRUPTED && !has_counted);

@@ -58,7 +58,8 @@ static void test_bulk_data_is_read_from_the_ring(void)
     while (is_ready(first.to, POLL_READABLE)) {
         OK(file_read_bulk(first.to, WAIT, 0, lent.handle, 0, LENT_BYTES, &count));
         for (uint32_t i = 0; i < count; i++)
-            erased += ((const uint8_t *)lent.at)[i] == 0;
+            if (((const uint8_t *)lent.at)[i] == 0)
+                erased++;
     }
     os_memory_destroy(&lent);
     CHECK(erased > LENT_BYTES / 2); /* a frame that wraps around the ring's end is copied */

@@ -50,7 +50,7 @@ static void carry_packets(void)
     uint8_t packet[FRAME_MAX];
     struct timespec now;
     (void)poll(&(struct pollfd){.fd = tunnel, .events = POLLIN}, 1, 1);
-    for (ssize_t bytes; (bytes = read(tunnel, packet, sizeof packet)) > 0;)
+    for (ssize_t bytes = read(tunnel, packet, sizeof packet); bytes > 0; bytes = read(tunnel, packet, sizeof packet))
         if (packet[0] >> 4 == 4)
             path_send(packet, (uint32_t)bytes);
     clock_gettime(CLOCK_MONOTONIC, &now);
@@ -75,8 +75,12 @@ static void linux_receive(int connection, struct stream *s)
 {
     static uint8_t bytes[LENT_BYTES];
     ssize_t count;
-    for (; (count = read(connection, bytes, sizeof bytes)) > 0; s->received += count)
+    for (;; s->received += count) {
+        count = read(connection, bytes, sizeof bytes);
+        if (count <= 0)
+            break;
         CHECK(memcmp(bytes, pattern_at(s->received), count) == 0);
+    }
     CHECK(count == 0 || errno == EAGAIN);
     s->has_ended = count == 0;
 }
@@ -87,8 +91,12 @@ static void exchange(uint32_t total)
     struct stream out = {.from = own, .total = total}, in = {.to = own, .total = total};
     int connection;
     CHECK_EQUAL(socket_connect(own, IN_BACKGROUND, OTHER_IPV4, PORT), E_TIMED_OUT);
-    while ((connection = accept4(linux_listener, NULL, NULL, SOCK_NONBLOCK)) < 0)
+    for (;;) {
+        connection = accept4(linux_listener, NULL, NULL, SOCK_NONBLOCK);
+        if (connection >= 0)
+            break;
         carry_packets();
+    }
     for (bool is_shut = false; !out.has_ended || !in.has_ended; carry_packets()) {
         stream_send(&out);
         if (out.sent == total && !is_shut)

@@ -78,7 +78,8 @@ static void test_a_crowd_loses_nothing(void)
         ended = 0;
         for (struct transfer *t = all; t < all + count; t++) {
             moved |= advance(t, ms);
-            ended += t->stream.has_ended;
+            if (t->stream.has_ended)
+                ended++;
         }
         CHECK(ms < HANG_MS);
         nic.has_ended |= moved && below(500) == 0;

@@ -59,7 +59,11 @@ static err_t take(uint32_t most)
 {
     static uint8_t data[LENT_BYTES];
     struct ring_move m;
-    err_t err = side.ring ? pipe_ring_begin(&side, most, &m) : take_by_message(SOCKET_MAY_SHARE);
+    err_t err;
+    if (side.ring)
+        err = pipe_ring_begin(&side, most, &m);
+    else
+        err = take_by_message(SOCKET_MAY_SHARE);
     if (err == E_BUSY)
         join(s.to);
     if (err == E_GONE) {
@@ -74,7 +78,9 @@ static err_t take(uint32_t most)
     CHECK(memcmp(data, pattern_at(s.received), m.count) == 0);
     s.received += m.count;
     ring_bytes += m.count;
-    return pipe_ring_duties(&side, &m).wakes_server ? report(true) : E_OK;
+    if (pipe_ring_duties(&side, &m).wakes_server)
+        return report(true);
+    return E_OK;
 }
 
 static void take_all(void)

@@ -218,7 +218,10 @@ static void fill_the_heap(void)
     handle_t ssh = listen_on(22), client = new_socket(SOCKET_IPV4, SOCKET_STREAM), accepted;
     uint32_t count = 0;
     err_t err;
-    while ((err = net_pair(server, WAIT, SOCKET_STREAM, &sockets[count], &sockets[count + 1])) == E_OK) {
+    for (;;) {
+        err = net_pair(server, WAIT, SOCKET_STREAM, &sockets[count], &sockets[count + 1]);
+        if (err != E_OK)
+            break;
         while (socket_send(sockets[count], WAIT, SOCKET_NO_WAIT, 0, NULL, 0, data, sizeof data, NULL) == E_OK)
             continue;
         count += 2;

@@ -49,7 +49,8 @@ static bool watch(uint8_t *packet, uint32_t bytes)
             seen.most_in_flight = end - seen.acknowledged;
         if (number % 3 || number / 3 >= seen.lost_count)
             return true;
-        seen.lost_ns = number ? seen.lost_ns : the_kernel.now_ns;
+        if (!number)
+            seen.lost_ns = the_kernel.now_ns;
         seen.hole_end = end;
         return false;
     }
@@ -195,7 +196,7 @@ static void test_the_end_of_a_stream_waits_for_memory(void)
     static void *blocks[8 * MIB / MSS];
     struct stream s = lose_last_answer(2000);
     uint32_t count = 0;
-    while ((blocks[count] = heap_allocate(MSS)))
+    for (blocks[count] = heap_allocate(MSS); blocks[count]; blocks[count] = heap_allocate(MSS))
         count++;
     heap_free(blocks[--count]); /* for the frame, but not for the socket's copy */
     machine_run(5000);

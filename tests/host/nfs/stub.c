@@ -243,7 +243,8 @@ SERVE(READDIRPLUS)
 static void serve_nfs(uint32_t procedure, ZDR *in, ZDR *out)
 {
     const nfsstat3 error = procedure == stub.procedure ? stub.error : NFS3_OK;
-    stub.error = error ? NFS3_OK : stub.error;
+    if (error)
+        stub.error = NFS3_OK;
     stub.calls[procedure]++;
 #define CASE(NAME)                                                                                                     \
     case NFS3_##NAME: {                                                                                                \
@@ -290,7 +291,8 @@ static const struct stub_lock *conflict(uint32_t id, bool is_exclusive)
 static void set_lock(uint32_t id, struct stub_lock to)
 {
     for (struct stub_lock *l = stub.locks; l < stub.locks + LOCKS; l++)
-        l->id = l->id == id ? 0 : l->id;
+        if (l->id == id)
+            l->id = 0;
     for (struct stub_lock *l = stub.locks; to.id; l++)
         if (!l->id) {
             *l = to;
@@ -375,7 +377,8 @@ static uint32_t serve(char *record, uint32_t bytes, uint32_t reply[2 * WRITE_BYT
     CHECK(zdr_callmsg(NULL, &in, &call));
     const struct call_body *body = &call.body.cbody;
     take_credential(&body->cred);
-    stub.repeated_xids += call.xid == stub.xid;
+    if (call.xid == stub.xid)
+        stub.repeated_xids++;
     if (restarts_at(&stub.restarts_before, &call))
         return 0;
     uint32_t head[] = {0, call.xid, REPLY, MSG_ACCEPTED, AUTH_NONE, 0, SUCCESS};
@@ -392,7 +395,8 @@ static uint32_t serve(char *record, uint32_t bytes, uint32_t reply[2 * WRITE_BYT
     if (stub.damage_rate && !below(stub.damage_rate)) {
         static const uint32_t wrong[] = {0, 1, 2, 3, 65, 70, 4097, 0x7fffffff, 0xfffffff0, 0xffffffff};
         reply[2 + below((uint32_t)smaller(words - 2, 70))] = htonl(wrong[below(sizeof wrong / sizeof *wrong)]);
-        words = below(8) ? words : 3 + below(words - 2);
+        if (!below(8))
+            words = 3 + below(words - 2);
     }
     reply[0] = htonl(LAST_FRAGMENT | (4 * words - 4));
     return restarts_at(&stub.restarts_before_reply, &call) ? 0 : 4 * words;
@@ -408,7 +412,7 @@ static void connection_thread(void *argument)
 {
     struct connection *c = argument;
     uint32_t bytes;
-    for (char *record; (record = record_receive(c->socket, &bytes));) {
+    for (char *record = record_receive(c->socket, &bytes); record; record = record_receive(c->socket, &bytes)) {
         client_enter();
         AWAIT(!stub.is_down);
         bytes = c->boots == stub.boots ? serve(record, bytes, c->reply) : 0;

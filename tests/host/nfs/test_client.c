@@ -149,7 +149,8 @@ static uint32_t count_names(const char *prefix)
 {
     uint32_t count = 0;
     for (const struct stub_file *f = stub.files; f < stub.files + FILES; f++)
-        count += f->name[0] && !strncmp(f->name, prefix, strlen(prefix));
+        if (f->name[0] && !strncmp(f->name, prefix, strlen(prefix)))
+            count++;
     return count;
 }
 
@@ -175,8 +176,12 @@ static err_t list(uint32_t *total)
     const struct listed *entries;
     uint32_t count;
     err_t err;
-    for (uint64_t at = 0; !(err = listing_read(&l, the_mount.root, alice, at, &entries, &count)) && count; ++*total)
+    for (uint64_t at = 0;; ++*total) {
+        err = listing_read(&l, the_mount.root, alice, at, &entries, &count);
+        if (err || !count)
+            break;
         at = *total < 100 ? entries->cookie : FILES;
+    }
     listing_clear(&l);
     return err;
 }

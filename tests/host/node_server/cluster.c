@@ -25,7 +25,8 @@ uint32_t mock_nodes_called(void)
 {
     uint32_t count = 0;
     for (uint32_t node = 1; node <= CLUSTER_NODES_MAX; node++) {
-        count += mock.nodes[node].calls != 0;
+        if (mock.nodes[node].calls != 0)
+            count++;
         mock.nodes[node].calls = 0;
     }
     return count;
@@ -178,5 +179,7 @@ err_t node_all_stopped(handle_t node, uint64_t deadline, bool *stopped_out, bool
     const struct mock_node *n = &mock.nodes[node];
     *leaving_out = !n->is_staying;
     *stopped_out = !n->is_staying && mock.now_ns >= n->all_stopped_at_ns;
-    return n->is_of_earlier_release ? E_BAD_SYSCALL : call(node);
+    if (n->is_of_earlier_release)
+        return E_BAD_SYSCALL;
+    return call(node);
 }

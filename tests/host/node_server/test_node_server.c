@@ -12,8 +12,10 @@ static void test_a_walk_wraps_around(void)
     mock.nodes[500].row.node = 0;
     CHECK(member_read(1000, &row) && row.node == 1000 && !member_read(500, &row) && !member_read(0, &row));
     CHECK_EQUAL(mock.pages, 3);
-    for (const struct cluster_node *n; (n = members_next_around(&m, 990)); count++)
+    for (const struct cluster_node *n = members_next_around(&m, 990); n; n = members_next_around(&m, 990)) {
         CHECK(n->node != 990 && (count > 10 || n->node == (990 + count) % ALL + 1));
+        count++;
+    }
     CHECK_EQUAL(count, ALL - 2);
 }
 
@@ -139,7 +141,8 @@ static void test_only_the_newest_lines_are_held(void)
     for (uint32_t node = 1; node <= ALL; node++)
         keep(node, 1, "text");
     for (uint32_t node = 1; node <= ALL; node++)
-        held += kept(node)[0] != 0;
+        if (kept(node)[0] != 0)
+            held++;
     CHECK(held == 128 && kept(1000)[0] && !kept(1)[0]);
 }
 

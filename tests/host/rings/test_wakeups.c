@@ -279,14 +279,19 @@ static err_t move_some(void)
     const uint32_t wanted = 1 + below(below(3) ? PIPE_ATOMIC_BYTES : 2 * CAPACITY_MAX), left = self->goal - self->moved;
     struct ring_move m;
     err_t err;
-    while ((err = pipe_ring_begin(side, wanted < left ? wanted : left, &m)) == E_AGAIN)
+    for (;;) {
+        err = pipe_ring_begin(side, wanted < left ? wanted : left, &m);
+        if (err != E_AGAIN)
+            break;
         await_ready(&m);
+    }
     if (err)
         return err;
     pipe_ring_copy(side, m.own, (side->writes ? stream : received) + self->moved, m.count);
     if (side->writes && !below(4)) /* as a server that is the writer */
         pipe_ring_want_wait(shared, true);
-    if ((err = pipe_ring_commit(side, &m)))
+    err = pipe_ring_commit(side, &m);
+    if (err)
         return err;
     self->moved += m.count;
     const struct ring_duties duties = pipe_ring_duties(side, &m);

@@ -65,7 +65,8 @@ static uint64_t best_of(uint64_t (*measure)(uint32_t nodes), uint32_t nodes)
     uint64_t best = UINT64_MAX;
     for (uint32_t round = 0; round < ROUNDS; round++) {
         const uint64_t ns = measure(nodes);
-        best = ns < best ? ns : best;
+        if (ns < best)
+            best = ns;
     }
     return best;
 }

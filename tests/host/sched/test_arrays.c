@@ -61,10 +61,11 @@ static void test_retry_runs_each_failed_rank_once(void)
     CHECK(retry_all(id) == 5000);
     CHECK(retry_all(id) == 0 && job(id).failed == 0);
     uint32_t runs = 0;
-    for (uint32_t ended; (ended = exit_all(id, 0)); runs += ended) {
+    for (uint32_t ended = exit_all(id, 0); ended; ended = exit_all(id, 0)) {
         if (runs % 1000 < 48)
             failover();
         archive();
+        runs += ended;
     }
     CHECK(runs == 5000 && job(id).state == JOB_SUCCEEDED && world.stored_jobs == 2 && world.keys == 4 + 2);
     world_reset();

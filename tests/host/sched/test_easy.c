@@ -72,7 +72,8 @@ static double simulate(void (*step)(uint64_t now_s))
         next_s = end_s;
         for (const struct sim_job *j = jobs; j < jobs + job_count; j++) {
             const uint64_t event_s = j->is_running ? j->start_s + j->run_s : j->arrival_s;
-            next_s = event_s > now_s && event_s < next_s ? event_s : next_s;
+            if (event_s > now_s && event_s < next_s)
+                next_s = event_s;
             busy += j->is_running ? j->ranks * j->cores : 0;
         }
         CHECK(busy <= ALL_CORES);
@@ -155,8 +156,10 @@ static void easy_step(uint64_t now_s)
         if (j->start_s != NEVER)
             continue;
         if (!fits(j, free_cores)) {
-            shadow_s = first ? shadow_s : shadow_time(j, later);
-            first = first ? first : j;
+            if (!first)
+                shadow_s = shadow_time(j, later);
+            if (!first)
+                first = j;
             continue;
         }
         place(j);
@@ -216,7 +219,8 @@ static void sched_step(uint64_t now_s)
         if (sched_find(s, i + 1)->allocated) {
             j->start_s = now_s;
             j->is_running = true;
-            passed += !is_first;
+            if (!is_first)
+                passed++;
         } else if (is_first) { /* its expected start may only come closer, so no job that has passed it delays it */
             const uint64_t expected_s = wait_row(i + 1).start_s;
             CHECK(expected_s > now_s && expected_s <= j->promised_s);
@@ -255,7 +259,8 @@ int main(int argc, char **argv)
             const double theirs = easy_use(), ours = sched_use();
             own += ours / seeds;
             easy += theirs / seeds;
-            behind += ours < theirs;
+            if (ours < theirs)
+                behind++;
         }
         printf("%s: use %.2f %%, EASY %.2f %%; lower with %u of %u seeds; %u jobs backfilled\n",
                mix == RANKS ? "ranks" : "whole nodes", 100 * own, 100 * easy, behind, seeds, passed);

@@ -83,7 +83,8 @@ static void begin_to_run(struct held *h)
     CHECK(h->row.job != 1 || !h->work || h->work == rank->work); /* it has no journal */
     rank->work = h->work;
     rank->was_lost = rank->may_have_resumed = false;
-    rank->reached = rank->reached < h->work ? rank->reached : h->work;
+    if (rank->reached >= h->work)
+        rank->reached = h->work;
     h->journal = ++model.checkpoint_count;
     h->phase = RUNNING;
 }
@@ -169,7 +170,8 @@ static void stay(struct held *h)
     if (is_awaited && !(model.faults && draw(3) == 0))
         return;
     const err_t err = report_direct(h, DIRECT_STAY, &answer);
-    late_stays += is_awaited && err == E_CONFLICT;
+    if (is_awaited && err == E_CONFLICT)
+        late_stays++;
     h->has_stayed = true;
     if (err == E_CONFLICT)
         end(h, TASK_MOVED, 0);
@@ -187,8 +189,10 @@ static void receive(struct held *h)
         return;
     }
     const err_t err = report_direct(h, DIRECT_ARRIVE, &answer);
-    arrivals += !err;
-    refused_arrivals += err == E_CONFLICT;
+    if (!err)
+        arrivals++;
+    if (err == E_CONFLICT)
+        refused_arrivals++;
     if (err == E_CONFLICT)
         end(h, TASK_MOVED, 0);
     else if (!err)
@@ -239,7 +243,8 @@ static bool check_reach(uint32_t node, const struct held *h, uint64_t checkpoint
     if (!ask_reach(node, h, checkpoint, 0, &since))
         return false;
     CHECK(since || model.ranks[h->row.job][h->row.rank].may_have_resumed);
-    returns_behind_a_reach += since != 0;
+    if (since != 0)
+        returns_behind_a_reach++;
     return true;
 }
 
@@ -258,9 +263,12 @@ static void run(uint32_t node, struct held *h)
             lose(h);
             end(h, EXIT_EXITED, 143);
         }
-    } else if (may_work(node, h) && (model.ranks[h->row.job][h->row.rank].work = ++h->work) >= WORK) {
-        model.ranks[h->row.job][h->row.rank].finished = true;
-        end(h, EXIT_EXITED, 0);
+    } else if (may_work(node, h)) {
+        model.ranks[h->row.job][h->row.rank].work = ++h->work;
+        if (model.ranks[h->row.job][h->row.rank].work >= WORK) {
+            model.ranks[h->row.job][h->row.rank].finished = true;
+            end(h, EXIT_EXITED, 0);
+        }
     }
 }
 

@@ -23,8 +23,11 @@ static void check_entry(const union queue_entry *entry)
 /* Returns the number of pages. */
 static uint32_t check_pages(uint32_t jobs)
 {
-    uint32_t pages = 0, bytes;
-    for (uint64_t after = 0; (bytes = queue_page_write(s, after, page, sizeof page)); pages++) {
+    uint32_t pages = 0;
+    for (uint64_t after = 0;; pages++) {
+        const uint32_t bytes = queue_page_write(s, after, page, sizeof page);
+        if (!bytes)
+            break;
         union queue_entry entry = {.words = {0}};
         for (uint32_t at = 0, taken; at < bytes; at += taken, jobs--) {
             taken = queue_page_read(page + at, bytes - at, &entry);

@@ -156,7 +156,8 @@ static void test_going_back_ends_although_the_old_version_fails(void)
             step(0, WORKS);
         for (uint32_t second = 0; sched_find(s, id)->update == JOB_UPDATE_ROLLING; second++) {
             const struct sched_task *last = sched_find(s, id)->successor;
-            last = last ? last : sched_find(s, id)->tasks->next;
+            if (!last)
+                last = sched_find(s, id)->tasks->next;
             CHECK(second < 100);
             if (last->row.version == 1)
                 tell(last, (struct task_news){.report = {.cause = EXIT_EXITED, .code = 1}});

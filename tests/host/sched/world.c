@@ -85,7 +85,8 @@ void failover(void)
     world.queued_failures = world.queued_jobs = 0;
     world.skipped = 0;
     for (uint32_t i = 0; i < world.keys; i++)
-        world.skipped += sched_load(s, stored[i]->key, stored[i]->value, stored[i]->bytes) == E_CORRUPT;
+        if (sched_load(s, stored[i]->key, stored[i]->value, stored[i]->bytes) == E_CORRUPT)
+            world.skipped++;
     CHECK(!s->error && (world.damaged || !world.skipped));
     sched_loaded(s);
     plan();
@@ -114,7 +115,8 @@ void world_use_nodes(const struct node_set *nodes)
 
 static bool archive_attempt(const struct sched_job *of, const struct task_attempt *attempt)
 {
-    world.queued_failures += attempt->outcome == ATTEMPT_FAILED;
+    if (attempt->outcome == ATTEMPT_FAILED)
+        world.queued_failures++;
     return true;
 }
 
@@ -153,7 +155,7 @@ const struct sched_spec *spec_of(const char *options)
     static struct sched_draft d;
     char text[256];
     uint32_t line, bytes = (uint32_t)snprintf(text, sizeof text, "command=true;%s", options);
-    for (char *at = text; (at = strchr(at, ';'));)
+    for (char *at = strchr(text, ';'); at; at = strchr(at, ';'))
         *at = '\n';
     sched_draft_init(&d);
     CHECK(sched_draft_file(&d, text, bytes, &line) && (d.spec.named || sched_draft_add(&d, SCHED_NAME, "job")));
@@ -187,7 +189,8 @@ uint32_t tasks_on(uint32_t node, uint64_t id)
 {
     uint32_t count = 0;
     for (const struct sched_task *task = s->on_node[node - 1]; task; task = task->next_on_node)
-        count += task->row.job == id;
+        if (task->row.job == id)
+            count++;
     return count;
 }
 
@@ -231,7 +234,8 @@ uint32_t exit_on(uint32_t node, uint64_t id, uint32_t status)
     uint32_t ended = 0;
     for (const struct sched_task *task = s->on_node[node - 1], *next; task; task = next) {
         next = task->next_on_node;
-        ended += task->row.job == id;
+        if (task->row.job == id)
+            ended++;
         if (task->row.job == id)
             tell(task, (struct task_news){.report = {.cause = EXIT_EXITED, .code = status}});
     }

@@ -9,7 +9,8 @@ static void test_a_year_of_refusals_makes_few_events(void)
     uint32_t events = 0;
     uint64_t now_s = 0;
     for (; now_s < 365 * DAY_S; now_s += FIRST_PAUSE_S)
-        events += repeat_is_due(&all, "ann: /tmp", now_s);
+        if (repeat_is_due(&all, "ann: /tmp", now_s))
+            events++;
     CHECK_EQUAL(events, 24);
     CHECK(repeat_is_due(&all, "bob: /tmp", now_s) && repeat_is_due(&all, "ann: pipes", now_s));
     CHECK(!repeat_is_due(&all, "ann: /tmp", now_s) && !repeat_is_due(&all, "bob: /tmp", now_s));

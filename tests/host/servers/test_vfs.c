@@ -113,23 +113,31 @@ static err_t call_library(enum call call, const struct operand *a, const struct 
     case STAT:
         return vfs_find(&admin, &a->path, p);
     case OPEN:
-        if (!(err = vfs_open(&admin, &a->path, flags, 0644, p)) && !p->exists)
+        err = vfs_open(&admin, &a->path, flags, 0644, p);
+        if (!err && !p->exists)
             p->node.id = store(p);
         return err;
     case MKDIR:
-        if (!(err = vfs_create(&admin, &a->path, FILE_DIRECTORY, 0755, p)))
+        err = vfs_create(&admin, &a->path, FILE_DIRECTORY, 0755, p);
+        if (!err)
             store(p);
         return err;
     case SYMLINK:
         err = vfs_create(&admin, &a->path, FILE_SYMLINK, 0, p);
-        return err ? err : memfs_write(&fs, store(p), 0, b->text, (uint32_t)strlen(b->text), 1, &written);
+        if (err)
+            return err;
+        return memfs_write(&fs, store(p), 0, b->text, (uint32_t)strlen(b->text), 1, &written);
     case UNLINK:
     case RMDIR:
         err = vfs_remove(&admin, &a->path, call == RMDIR, p);
-        return err ? err : memfs_unlink(&fs, (uint32_t)p->node.id, 1);
+        if (err)
+            return err;
+        return memfs_unlink(&fs, (uint32_t)p->node.id, 1);
     case LINK:
         err = vfs_link(&admin, &a->path, &b->path, pair);
-        return err ? err : memfs_link(&fs, (uint32_t)p->node.id, (uint32_t)pair->to.directory.id, pair->to.name, 1);
+        if (err)
+            return err;
+        return memfs_link(&fs, (uint32_t)p->node.id, (uint32_t)pair->to.directory.id, pair->to.name, 1);
     default:
         return rename_nodes(a, b, flags, pair);
     }

@@ -82,7 +82,8 @@ static void act_as_holder(void)
         percpu_pages_give_back();
     uint32_t done = 0;
     for (uint32_t ring = 0; ring < RINGS; ring++)
-        done += peek(turns[ring]) >= TURNS;
+        if (peek(turns[ring]) >= TURNS)
+            done++;
     if (done == RINGS) {
         CHECK(peek(shared_faults) > process.page_faults / 2);
         printf("finished\n");

@@ -227,7 +227,7 @@ static void test_export_lists(void)
     EACH (c, cases) {
         char *list = strdup((*c)[0]), *rest = list;
         FILE *out = begin();
-        for (const char *item; (item = slurm_export_next(&rest));)
+        for (const char *item = slurm_export_next(&rest); item; item = slurm_export_next(&rest))
             fprintf(out, "[%s]", item);
         CHECK_STRING(end(out), (*c)[1]);
         free(list);

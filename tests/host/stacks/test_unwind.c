@@ -41,7 +41,8 @@ static int add_object(struct dl_phdr_info *info, size_t bytes, void *context)
     for (const Elf64_Phdr *p = info->dlpi_phdr; p < info->dlpi_phdr + info->dlpi_phnum; p++) {
         if (p->p_type != PT_LOAD)
             continue;
-        o->start = o->start ? o->start : info->dlpi_addr + p->p_vaddr;
+        if (!o->start)
+            o->start = info->dlpi_addr + p->p_vaddr;
         o->end = info->dlpi_addr + p->p_vaddr + p->p_memsz;
     }
     return 0;

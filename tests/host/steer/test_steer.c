@@ -42,11 +42,13 @@ static int64_t run(uint32_t seconds)
         }
         const struct correction c = steer_correct(&w.steer, (uint64_t)w.monotonic_ns, (uint64_t)w.real_ns);
         CHECK(llabs(c.rate_ppb) <= 20000000);
-        w.steps += c.step_ns != 0;
+        if (c.step_ns != 0)
+            w.steps++;
         w.monotonic_ns += SECOND_NS;
         w.real_ns += c.step_ns + SECOND_NS + c.rate_ppb;
         w.reference_ns += SECOND_NS + w.drift_ppb;
-        worst_ns = llabs(w.real_ns - w.reference_ns) > worst_ns ? llabs(w.real_ns - w.reference_ns) : worst_ns;
+        if (llabs(w.real_ns - w.reference_ns) > worst_ns)
+            worst_ns = llabs(w.real_ns - w.reference_ns);
     }
     return worst_ns;
 }

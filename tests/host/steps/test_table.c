@@ -37,10 +37,12 @@ err_t file_read(handle_t file, uint64_t deadline, uint64_t offset, uint32_t coun
 err_t file_write(handle_t file, uint64_t deadline, uint64_t offset, const void *data, uint32_t bytes,
                  uint32_t *written_out)
 {
-    offset = offset == FILE_OFFSET_OWN ? files[file].size : offset;
+    if (offset == FILE_OFFSET_OWN)
+        offset = files[file].size;
     CHECK(file && bytes <= FILE_WRITE_DATA_MAX && offset + bytes <= sizeof files[file].bytes);
     memcpy(files[file].bytes + offset, data, *written_out = bytes);
-    files[file].size = offset + bytes > files[file].size ? offset + bytes : files[file].size;
+    if (offset + bytes > files[file].size)
+        files[file].size = offset + bytes;
     return E_OK;
 }
 

@@ -91,6 +91,7 @@ uint64_t model_look_up(enum cached kind, uint64_t address, uint64_t in_memory)
     CHECK(p->count < ENTRIES);
     const bool global = address >= USER_END && (p->cr4 & CR4_PGE);
     p->entries[p->count++] = (struct entry){kind, global, p->cr3 & CR3_PCID, address, in_memory};
-    model_misses += kind == CACHED_PAGE;
+    if (kind == CACHED_PAGE)
+        model_misses++;
     return in_memory;
 }

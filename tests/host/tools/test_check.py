@@ -8,6 +8,7 @@ import pytest
 
 import changed
 import check
+import branches
 import conditionals
 import idioms
 import kernel_size
@@ -169,6 +170,7 @@ def test_javascript_type_errors_count(tmp_path):
     ("tidy", "tests/new.c", "lib/base/ring.c", "int f(int x) { return x > 1 && x > 1; }\n"),
     ("conditionals", "tests/new.c", "lib/base/ring.c", "int x = a ? 1 : b ? 2 : 3;\n"),
     ("idioms", "lib/base/new.c", "lib/base/ring.c", "void f(int x) { OS_ASSERT(x); }\n"),
+    ("idioms", "tests/new.c", "lib/base/ring.c", "void f(int x) { if ((x = g())) h(); }\n"),
     ("docs", "tools/page.md", "tools/page.txt", "[a link](nowhere.md)\n")], ids=lambda value: value.split()[0])
 def test_only_new_files_are_linted(tree, part, new, exempt, text):
     shutil.copy(TOP / ".clang-tidy", tree)
@@ -254,3 +256,30 @@ def test_a_pass_counts_in_another_checkout_until_an_input_changes(tmp_path: path
     ("static int excess(int x, int y)\n{\n    return x > y ? x - y : 0;\n}\n", [])])
 def test_second_implementations(source, lines):
     assert [line for line, _ in idioms.findings("user/new.c", source)] == lines
+
+
+@pytest.mark.parametrize("body, advice", [
+    ("if (a || (err = f())) return;", branches.IN_CONDITION),
+    ("while (g(p = f())) {}", branches.IN_CONDITION),
+    ("for (int n; (n = f()) > 0;) {}", branches.IN_CONDITION),
+    ("do {} while ((n -= 2));", branches.IN_CONDITION),
+    ("return p && !(q = f());", branches.IN_CONDITION),
+    ("report(err ? err : f());", branches.ERROR_CHAIN),
+    ("if (a) t->best = c ? t->best : t;", branches.KEEPS_VALUE),
+    ("switch (a) { case 1: x = c ? y : x; }", branches.KEEPS_VALUE),
+    ("return c ? f() : -EINVAL;", branches.CHOOSES_ACTION),
+    ("const err_t err = c ? E_OK : f();", branches.CHOOSES_ACTION),
+    ("if (c ? f() : g()) return;", branches.CHOOSES_ACTION),
+    ("c ? f() : g();", branches.CHOOSES_ACTION),
+    ("c && f();", branches.CHOOSES_ACTION),
+    ("end += vacant == end;", branches.COUNTS_TRUTH),
+    ("EACH (t, all) n -= !t->is_done;", branches.COUNTS_TRUTH),
+    ("for (i = 0; i < n; i += 2) n += c ? 1 : 2;", None),
+    ("if (f(&(struct s){.a = 1}) || CALL(g, .b = 2)) return;", None),
+    ("return name ? name : f();", None),
+    ("return f() ? E_OK : E_IO;", None),
+    ("EACH_ITEM (a, b) { bool x = c && d; }", None),
+    ('puts("if ((a = b))"); /* err ? err : 0 */', None)])
+def test_hidden_branches(body, advice):
+    found = branches.findings(f"#define X (a = \\\n  b) && c\nint f(void) {{\n{body}\n}}\n")
+    assert found == ([(4, advice)] if advice else [])

@@ -67,7 +67,8 @@ static void bmc_write(bool is_command, uint8_t value)
         CHECK(value != 0x61 || m.bmc.status == 0);
         m.bmc.status = value == 0x60 ? 0xc0 : 0x80;
         m.bmc.is_last = value == 0x62;
-        m.bmc.taken = m.bmc.is_last ? m.bmc.taken : 0;
+        if (!m.bmc.is_last)
+            m.bmc.taken = 0;
         return;
     }
     if (m.bmc.status == 0x80) {

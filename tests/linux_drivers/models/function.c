@@ -50,7 +50,8 @@ uint32_t *model_register(uint32_t offset)
     uint32_t slot = key * 2654435761u >> (32 - REGISTER_BITS);
     while (registers[slot].key && registers[slot].key != key)
         slot = (slot + 1) % REGISTERS;
-    register_count += !registers[slot].key;
+    if (!registers[slot].key)
+        register_count++;
     ASSERT(register_count < REGISTERS);
     registers[slot].key = key;
     return &registers[slot].value;

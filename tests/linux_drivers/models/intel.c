@@ -92,7 +92,7 @@ static struct intel_command *next_command(uint32_t queue)
 
 static void execute_commands(void)
 {
-    for (struct intel_command *c; (c = next_command(0));) {
+    for (struct intel_command *c = next_command(0); c; c = next_command(0)) {
         void *buffer = (c->flags & COMMAND_HAS_BUFFER) && c->bytes ? model_dma(c->buffer_high, c->buffer_low) : NULL;
         family->execute(c, buffer);
         c->flags |= COMMAND_DONE | (c->error ? COMMAND_FAILED : 0);

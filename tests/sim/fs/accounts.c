@@ -393,7 +393,8 @@ void quota_clients_check(void)
             const err_t err = path_describe(on(1), numbered("q", i).text, &a);
             OK(err == E_NO_ENTRY ? E_OK : err);
             bytes += !err && a.user == user ? a.allocated_bytes : 0;
-            files += !err && a.user == user;
+            if (!err && a.user == user)
+                files++;
         }
         expect_usage(on(1), user, bytes, files);
     }

@@ -45,7 +45,8 @@ static err_t visit_entries(struct fs *fs, struct comparison c, visitor *visit)
         for (struct slice rest = array_slice(&c.rows); rest.bytes;
              rest = slice_from(rest, transfer_entry_bytes(rest.at)))
             TRY(visit(fs, rest.at));
-    } while ((c.position = c.next));
+        c.position = c.next;
+    } while (c.position);
     return E_OK;
 }
 
@@ -118,7 +119,8 @@ static void expect_exact_link_counts(void)
     EACH (const struct file_attributes, file, digested_files) {
         uint32_t names = 0;
         EACH (const struct file_attributes, other, digested_files) {
-            names += other->inode == file->inode;
+            if (other->inode == file->inode)
+                names++;
         }
         EXPECT(file->links == names);
     }
@@ -257,8 +259,11 @@ static err_t apply_to_data(struct fs *fs, const struct step *step)
     struct file *file;
     TRY(file_acquire_id(fs, step->entry->inode, &file));
     struct opener o = opener_of_file(file, OPEN_WRITE, OWNER_ADMIN, 0);
-    const err_t err = step->action == CUT ? opener_truncate(&o, step->offset, NO_ORIGIN)
-                                          : opener_write(&o, step->offset, step->data, NO_ORIGIN);
+    err_t err;
+    if (step->action == CUT)
+        err = opener_truncate(&o, step->offset, NO_ORIGIN);
+    else
+        err = opener_write(&o, step->offset, step->data, NO_ORIGIN);
     TRY(opener_close(&o));
     return err;
 }

@@ -118,7 +118,8 @@ static uint64_t lose_accepts(uint32_t from, const struct envelope *e)
 
 static uint64_t count_prepares(uint32_t from, const struct envelope *e)
 {
-    prepares += e->header.op == RPC_PREPARE;
+    if (e->header.op == RPC_PREPARE)
+        prepares++;
     return 5 * slow_network(from, e);
 }
 

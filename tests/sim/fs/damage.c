@@ -81,7 +81,8 @@ static void damage_same_object(uint32_t node, enum structure kind, uint64_t id, 
     EXPECT(find_structures(node, kind, &places));
     struct place chosen = ((const struct place *)places.at)[places.bytes / sizeof chosen - 1];
     EACH (const struct place, place, places) {
-        chosen = id && place->id == id ? *place : chosen;
+        if (id && place->id == id)
+            chosen = *place;
     }
     damage_block(node, chosen.blocks[chosen.blocks[1] && node == 2 ? below(2) : 0], fault);
     array_free(&places);

@@ -158,8 +158,11 @@ static void count_under_lock(struct fs *fs)
     uint32_t bytes;
     if (opener_open(fs, "counter", OPEN_READ | OPEN_WRITE | OPEN_CREATE, 0644, NO_FENCE, &o))
         return;
-    err_t err =
-        uses_flock ? lock_whole(&o, FILE_LOCK_EXCLUSIVE, LOCK_QUEUE) : lock_range(&o, FILE_LOCK_EXCLUSIVE, 0, 7);
+    err_t err;
+    if (uses_flock)
+        err = lock_whole(&o, FILE_LOCK_EXCLUSIVE, LOCK_QUEUE);
+    else
+        err = lock_range(&o, FILE_LOCK_EXCLUSIVE, 0, 7);
     if (!err && !opener_read(&o, 0, &count, sizeof count, &bytes)) {
         pause_for(below(SECOND));
         count++;

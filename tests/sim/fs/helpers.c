@@ -14,7 +14,9 @@ err_t write_file(struct fs *fs, const char *path, uint32_t flags, struct slice d
     struct opener o;
     TRY(opener_open(fs, path, OPEN_WRITE | OPEN_CREATE | flags, 0644, NO_FENCE, &o));
     err_t err = opener_write(&o, FILE_OFFSET_OWN, data, NO_ORIGIN), closed = opener_close(&o);
-    return err ? err : closed;
+    if (err)
+        return err;
+    return closed;
 }
 
 /* In one call, so that the result is one version of the file. */

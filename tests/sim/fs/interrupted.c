@@ -141,7 +141,8 @@ static void recover_as_release_2(struct fs *fs)
     uint64_t id = next_record;
     struct value *first = NULL, *now;
     for (uint32_t reads = 0; reads < 100 && register_read(fs, id, &now) == E_OK; reads++) {
-        first = first && first->payload.bytes ? first : now;
+        if (!first || !first->payload.bytes)
+            first = now;
         if (record_type(now) != RECORD_TRANSACTION || !((const uint8_t *)now->payload.at)[HEAD_BYTES - 1])
             continue;
         struct slice targets = slice_from(first->payload, HEAD_BYTES);

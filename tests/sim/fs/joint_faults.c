@@ -151,7 +151,8 @@ static void check_log(void)
     }
     EACH (const struct written, record, records) {
         EXPECT(record->copies || !record->is_confirmed);
-        confirmed += record->is_confirmed;
+        if (record->is_confirmed)
+            confirmed++;
     }
     host_log(on(1), "%u of %zu records were confirmed", confirmed, records.bytes / sizeof *written);
     EXPECT(confirmed > 0);

@@ -338,7 +338,8 @@ static void expect_background_to_yield(void)
     OK(sweep_ask(&s, RPC_GET, place.id, NO_BYTES, NULL));
     for (size_t i = 0; i < sizeof calls / sizeof *calls; i++) {
         waiting += calls[i].pending;
-        refused += calls[i].err == E_AGAIN;
+        if (calls[i].err == E_AGAIN)
+            refused++;
         rpc_end(on(1), &calls[i]);
     }
     EXPECT(waiting > 28 && refused == 8);

@@ -56,7 +56,8 @@ uint32_t count_grants(const char *name_part)
     uint32_t count = 0;
     expire_grants();
     EACH (const struct holder, holder, holders) {
-        count += strstr(holder->name.text, name_part) != NULL;
+        if (strstr(holder->name.text, name_part) != NULL)
+            count++;
     }
     return count;
 }
@@ -66,7 +67,8 @@ static const struct holder *newest_holder(struct lock_name name)
     const struct holder *newest = NULL;
     expire_grants();
     EACH (const struct holder, holder, holders) {
-        newest = strcmp(holder->name.text, name.text) ? newest : holder;
+        if (!strcmp(holder->name.text, name.text))
+            newest = holder;
     }
     return newest;
 }
@@ -84,7 +86,8 @@ static uint64_t count_held_by(const struct fs *fs)
 {
     uint64_t count = 0;
     EACH (const struct holder, holder, holders) {
-        count += holder->fs == fs && holder->fence;
+        if (holder->fs == fs && holder->fence)
+            count++;
     }
     return count;
 }

@@ -21,7 +21,8 @@ static uint64_t count(uint32_t from, const struct envelope *e)
     traffic.of_op[e->header.op]++;
     traffic.sent[from]++;
     traffic.received[e->node]++;
-    traffic.questions[e->node] += e->header.op == RPC_IS_OPEN;
+    if (e->header.op == RPC_IS_OPEN)
+        traffic.questions[e->node]++;
     return 0;
 }
 
@@ -43,7 +44,8 @@ static uint32_t clients_reached(void)
 {
     uint32_t reached = 0;
     for (uint32_t node = 1; node <= world.count; node++)
-        reached += traffic.received[node] && fs_is_client(on(1), node);
+        if (traffic.received[node] && fs_is_client(on(1), node))
+            reached++;
     return reached;
 }
 

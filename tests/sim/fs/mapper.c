@@ -163,7 +163,9 @@ err_t map_file(struct opener *o, struct origin origin, struct mapper *m)
 {
     struct range_lock claim = {.owner = FS_LOCK_MAPPING, .last = UINT64_MAX, .type = FILE_LOCK_EXCLUSIVE};
     *m = (struct mapper){o, origin, NULL};
-    const err_t err = is_writable(m) ? opener_lock(o, &claim, LOCK_TRY, origin.writer.task) : E_OK;
+    err_t err = E_OK;
+    if (is_writable(m))
+        err = opener_lock(o, &claim, LOCK_TRY, origin.writer.task);
     TRY(err == E_AGAIN ? E_BUSY : err);
     TRY(ask_for_memory(m));
     m->pages = o->file->mapping->cache;
@@ -189,7 +191,9 @@ err_t map_resume(const struct mapper *old, struct opener *o, uint64_t bytes, str
     OK(host_pages_resize(pages, 0));
     OK(host_pages_resize(pages, bytes));
     mutex_lock(&o->file->mutex);
-    const err_t err = o->file->mapping ? E_BUSY : mapping_resume(o->file, pages, &pages->notes);
+    err_t err = E_BUSY;
+    if (!o->file->mapping)
+        err = mapping_resume(o->file, pages, &pages->notes);
     mutex_unlock(&o->file->mutex);
     *m = (struct mapper){o, old->origin, err ? NULL : pages};
     return err;
@@ -240,13 +244,17 @@ static err_t write_back(const struct mapper *m)
 {
     if (!is_writable(m))
         return E_OK;
-    return has_server(m) ? opener_sync(m->opener) : E_IO;
+    if (!has_server(m))
+        return E_IO;
+    return opener_sync(m->opener);
 }
 
 err_t map_sync(const struct mapper *m)
 {
     TRY(write_back(m));
-    return has_server(m) ? ask_for_memory(m) : E_IO;
+    if (!has_server(m))
+        return E_IO;
+    return ask_for_memory(m);
 }
 
 err_t map_unmap(struct mapper *m)

@@ -60,7 +60,7 @@ static uint64_t fill_up(uint32_t node, uint32_t user, err_t refusal)
     uint64_t bytes = 0;
     err_t err;
     o.flags |= OPEN_DIRECT;
-    while (!(err = opener_write(&o, bytes, piece, NO_ORIGIN)))
+    for (err = opener_write(&o, bytes, piece, NO_ORIGIN); !err; err = opener_write(&o, bytes, piece, NO_ORIGIN))
         bytes += piece.bytes;
     EXPECT_ERROR(err, refusal);
     (void)opener_close(&o);
@@ -74,8 +74,12 @@ static uint64_t store_until(err_t refusal)
     struct array stored = {0};
     uint64_t bytes = 0;
     err_t err;
-    while (!(err = map_store(&view, bytes, (struct slice){slice_from(data, bytes).at, PAGE_BYTES})))
+    for (;;) {
+        err = map_store(&view, bytes, (struct slice){slice_from(data, bytes).at, PAGE_BYTES});
+        if (err)
+            break;
         bytes += PAGE_BYTES;
+    }
     EXPECT_ERROR(err, refusal);
     EXPECT(attributes().allocated_bytes == bytes);
     OK(map_sync(&view));

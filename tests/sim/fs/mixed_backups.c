@@ -75,13 +75,17 @@ static err_t back_up(struct fs *fs)
     TRY(reread_last(fs));
     const uint32_t base = last.epoch;
     last = next;
-    return base ? snapshot_remove(fs, base) : E_OK;
+    if (base)
+        return snapshot_remove(fs, base);
+    return E_OK;
 }
 
 void run_backups(struct fs *fs)
 {
     for (; !mixed.is_stopping; pause_for(SECOND)) {
-        const err_t err = below(20) ? E_OK : back_up(fs);
+        err_t err = E_OK;
+        if (!below(20))
+            err = back_up(fs);
         if (mixed.is_calm)
             OK(err);
     }

@@ -184,7 +184,9 @@ static err_t call_exit(struct program *p)
 static err_t set_lock(struct program *p, uint8_t type)
 {
     const bool uses_flock = p->actor.file == mixed.files;
-    return uses_flock ? lock_whole(&p->opener, type, LOCK_TRY) : lock_range(&p->opener, type, 0, UINT64_MAX);
+    if (uses_flock)
+        return lock_whole(&p->opener, type, LOCK_TRY);
+    return lock_range(&p->opener, type, 0, UINT64_MAX);
 }
 
 static err_t call_lock(struct program *p)

@@ -73,7 +73,10 @@ static void hoard(struct fs *fs, uint32_t user, uint64_t most_bytes, err_t refus
     OK(open_for(fs, user, "hoard", OPEN_WRITE | OPEN_CREATE, &o));
     OK(opener_truncate(&o, 2 * most_bytes + CHUNK_BYTES, NO_ORIGIN));
     OK(map_file(&o, NO_ORIGIN, &view));
-    while (!(err = map_store(&view, hoarded_bytes, (struct slice){piece.at, PAGE_BYTES}))) {
+    for (;;) {
+        err = map_store(&view, hoarded_bytes, (struct slice){piece.at, PAGE_BYTES});
+        if (err)
+            break;
         hoarded_bytes += CHUNK_BYTES;
         EXPECT(hoarded_bytes <= most_bytes);
         EXPECT(allocated_to(fs, "hoard") >= hoarded_bytes);

@@ -31,7 +31,8 @@ static void open_during_renames(void)
         struct opener o;
         pause_for(below(2 * MILLISECOND)); /* a leased lookup takes no time */
         err_t err = (opener_open)(on(1 + i % 2), &user, "f", OPEN_READ, 0, NO_FENCE, &o);
-        refused += err == E_ACCESS;
+        if (err == E_ACCESS)
+            refused++;
         if (err)
             continue;
         EXPECT(o.file->inode.fields.user == USER);
@@ -64,8 +65,10 @@ static void change_during_renames(void)
             err = (opener_open)(fs, &user, "f", flags, 0600, NO_FENCE, &o);
         if (!err && i % 3 == 2)
             opener_close(&o);
-        changed += !err;
-        refused += err == E_ACCESS;
+        if (!err)
+            changed++;
+        if (err == E_ACCESS)
+            refused++;
     }
     racing = false;
     pause_for(5 * SECOND);

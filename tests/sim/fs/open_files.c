@@ -152,7 +152,8 @@ static void poll_task(struct fs *fs)
     struct opener o;
     OK(opener_open(fs, "file", OPEN_READ, 0, NO_FENCE, &o));
     for (pollers++; is_polling; pause_for(MILLISECOND / 4))
-        polls += check_read(&o) == E_OK;
+        if (check_read(&o) == E_OK)
+            polls++;
     OK(opener_close(&o));
     pollers--;
 }

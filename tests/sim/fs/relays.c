@@ -23,7 +23,8 @@ static uint64_t delay_of(uint32_t from, const struct envelope *e)
         EXPECT(!node_set_has(&group, number_of(e->node)));
     if ((lost_op && e->header.op == lost_op) || (e->node == HOLDER && deaf_to >> from & 1))
         return DEADLINE_NEVER;
-    questions[e->node] += e->header.op == RPC_IS_OPEN;
+    if (e->header.op == RPC_IS_OPEN)
+        questions[e->node]++;
     return from == BYSTANDER && e->header.op == RPC_REPLY && !e->header.store ? answer_delay : 0;
 }
 

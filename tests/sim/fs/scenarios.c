@@ -14,8 +14,12 @@ static uint32_t corrupt(uint32_t node, struct slice data)
 {
     struct disk *disk = &world.nodes[node].disk;
     uint32_t count = 0;
-    for (uint8_t *at = disk->cache; (at = memmem(at, (size_t)(disk->cache + disk->bytes - at), data.at, 64)); count++)
+    for (uint8_t *at = disk->cache;; count++) {
+        at = memmem(at, (size_t)(disk->cache + disk->bytes - at), data.at, 64);
+        if (!at)
+            break;
         disk->medium[at - disk->cache] = *at ^= 1;
+    }
     return count;
 }
 
@@ -73,8 +77,12 @@ static uint64_t fill_with(const char *directory, struct slice data)
 {
     uint64_t count = 0;
     err_t err;
-    while (!(err = write_file(on(1), numbered(directory, count).text, 0, data)))
+    for (;;) {
+        err = write_file(on(1), numbered(directory, count).text, 0, data);
+        if (err)
+            break;
         count++;
+    }
     EXPECT_ERROR(err, E_FULL);
     return count;
 }

@@ -43,7 +43,8 @@ static size_t rewrite_all(void)
     size_t failed = 0;
     version++;
     for (size_t block = 0; block < block_count(); block++)
-        failed += scratch_store(on(1), place_of(block), data_of(block)) != E_OK;
+        if (scratch_store(on(1), place_of(block), data_of(block)) != E_OK)
+            failed++;
     return failed;
 }
 
@@ -64,7 +65,8 @@ static size_t count_lost(void)
         const err_t err = scratch_load(on(1), *place_of(block), data);
         EXPECT(err == E_IO || slices_equal((struct slice){data, place_of(block)->bytes}, data_of(block)));
         EXPECT(host_now() < began + PATIENCE + SECOND);
-        lost += err != E_OK;
+        if (err != E_OK)
+            lost++;
     }
     return lost;
 }
@@ -171,7 +173,8 @@ static size_t count_in(uint32_t drive)
 {
     size_t count = 0;
     for (size_t block = 0; block < block_count(); block++)
-        count += place_of(block)->store == on(1)->drives[drive].replica.store->id;
+        if (place_of(block)->store == on(1)->drives[drive].replica.store->id)
+            count++;
     return count;
 }
 

@@ -112,7 +112,8 @@ void scenario_stalled_disk(void)
     OK(inspect_status(on(1), &status, &rows));
     EXPECT(host_now() - start < 4 * SECOND);
     EACH (const struct fs_store_row, row, rows) {
-        up += row->state == FS_STORE_UP;
+        if (row->state == FS_STORE_UP)
+            up++;
     }
     EXPECT(up == 8 && status.health == FS_DEGRADED);
     await_stores(8);

@@ -33,8 +33,11 @@ static uint32_t take_all_locks(uint32_t user, struct opener openers[LOCKS_MAX + 
         snprintf(path, sizeof path, "%u-%u", user, count);
         struct opener *o = &openers[count];
         *o = open_as(on(1), user, path);
-        const err_t err =
-            below(2) ? lock_whole(o, FILE_LOCK_EXCLUSIVE, LOCK_TRY) : lock_range(o, FILE_LOCK_EXCLUSIVE, 0, 9);
+        err_t err;
+        if (below(2))
+            err = lock_whole(o, FILE_LOCK_EXCLUSIVE, LOCK_TRY);
+        else
+            err = lock_range(o, FILE_LOCK_EXCLUSIVE, 0, 9);
         if (err == E_FULL)
             return count;
         OK(err);

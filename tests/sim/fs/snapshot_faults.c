@@ -108,7 +108,8 @@ static err_t read_snapshot(struct fs *fs, uint64_t number, struct array *data)
     for (size_t i = 0; i < 2; i++) {
         const err_t err = read_old(fs, number, places[i], 0, data, &digest);
         TRY(err == E_NO_ENTRY && !taken[number].is_doomed ? E_OK : err);
-        names += !err;
+        if (!err)
+            names++;
     }
     EXPECT(names == 1);
     TRY(read_old(fs, number, "replaced", 0, data, &digest));

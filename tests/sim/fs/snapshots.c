@@ -336,7 +336,8 @@ static uint32_t count_of_kind(enum fs_snapshot_kind kind)
 {
     uint32_t count = 0;
     for (uint32_t i = 0; i < on(2)->ring->snapshots.count; i++)
-        count += on(2)->ring->snapshots.at[i].kind == kind;
+        if (on(2)->ring->snapshots.at[i].kind == kind)
+            count++;
     return count;
 }
 

@@ -23,8 +23,12 @@ static uint64_t fill(const char *prefix, size_t bytes)
     struct slice data = pattern(bytes, bytes);
     uint64_t count = 0;
     err_t err;
-    while (!(err = write_file(on(1), file_name(prefix, count).text, 0, data)))
+    for (;;) {
+        err = write_file(on(1), file_name(prefix, count).text, 0, data);
+        if (err)
+            break;
         count++;
+    }
     EXPECT_ERROR(err, E_FULL);
     host_log(on(1), "files of %zu bytes filled %.1f %% of the partition", bytes,
              100.0 * (double)(count * bytes) / (double)world.nodes[1].disk.bytes);
@@ -121,7 +125,8 @@ static uint32_t count_converted(void)
 {
     uint32_t count = 0;
     for (uint32_t node = 1; node <= world.count; node++)
-        count += ((const struct superblock *)world.nodes[node].disk.medium)->version == 2;
+        if (((const struct superblock *)world.nodes[node].disk.medium)->version == 2)
+            count++;
     return count;
 }
 

@@ -18,7 +18,8 @@ static uint64_t delay_of(uint32_t from, const struct envelope *e)
     }
     if (from == 2 && e->header.op >= RPC_READ && host_now() < stalled_until)
         return stalled_until - host_now();
-    recalls += e->header.op == RPC_RECALL_PERMITS;
+    if (e->header.op == RPC_RECALL_PERMITS)
+        recalls++;
     if (e->header.op != RPC_REPLY || e->header.call != permit_call)
         return 0;
     const uint64_t delay = answer_delay;

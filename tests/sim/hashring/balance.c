@@ -46,7 +46,8 @@ static bool measure(struct layout layout)
         for (uint32_t i = 0; i < 3; i++) {
             ASSERT(before[old[i]].domain != before[old[(i + 1) % 3]].domain);
             load[old[i]]++;
-            moved += new[i] != old[0] && new[i] != old[1] && new[i] != old[2];
+            if (new[i] != old[0] && new[i] != old[1] && new[i] != old[2])
+                moved++;
         }
     }
     for (uint32_t i = 0; i < layout.nodes; i++)

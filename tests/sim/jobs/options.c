@@ -148,7 +148,8 @@ static const char *draw_value(const char *key)
 
 static bool set(const char *key, const char *value)
 {
-    value = value ? value : draw_value(key);
+    if (!value)
+        value = draw_value(key);
     trace("    --%s %s", key, value);
     if (strcmp(key, "begin") == 0)
         return sched_read_begin(value, s->now_s, &draft.spec.begin_s);
@@ -190,7 +191,7 @@ const struct sched_spec *draw_submission(void)
     snprintf(text, sizeof text, "%s", kinds[draw(COUNT(kinds))]);
     begin_draft();
     draft.spec.classes = draw(2) ? CLASS_ADMIN : OWNER_ACCOUNT_FIRST << ACCOUNT_SHIFT;
-    for (char *value; (value = strsep(&rest, ";"));) {
+    for (char *value = strsep(&rest, ";"); value; value = strsep(&rest, ";")) {
         const char *key = strsep(&value, "=");
         CHECK(set(key, value));
     }

@@ -188,9 +188,10 @@ void check_dependencies(const struct task_row *row, const struct sched_spec *spe
         return;
     const char *unmet = NULL;
     bool has_one = false;
-    for (const char *item = NULL; (item = sched_dependency_next(spec, item));) {
+    for (const char *item = sched_dependency_next(spec, NULL); item; item = sched_dependency_next(spec, item)) {
         has_one |= is_met(row, item);
-        unmet = is_met(row, item) ? unmet : item;
+        if (!is_met(row, item))
+            unmet = item;
     }
     if (unmet && !(spec->after_either && has_one))
         violated(RANK_FORMAT " starts before its dependency '%c' on job %s", row->job, row->rank, sched_item_tag(unmet),

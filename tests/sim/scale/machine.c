@@ -275,7 +275,8 @@ void machine_wake(struct machine *m, uint64_t at_ns)
 static void note_lease(struct machine *m, uint64_t now_ns)
 {
     const bool has_lease = node_lease_until(m->node) > now_ns;
-    m->costs.lapses += m->has_lease && !has_lease;
+    if (m->has_lease && !has_lease)
+        m->costs.lapses++;
     m->has_lease = has_lease;
 }
 
@@ -339,8 +340,12 @@ void machine_round(struct machine *m)
     const uint32_t received = take_frames(m, now_ns);
     propose_puts(m);
     node_run(m->node, now_ns);
-    while (sent < SEND_AT_ONCE && (out[sent].bytes = node_output(m->node, now_ns, &out[sent].to, out[sent].data)))
+    while (sent < SEND_AT_ONCE) {
+        out[sent].bytes = node_output(m->node, now_ns, &out[sent].to, out[sent].data);
+        if (!out[sent].bytes)
+            break;
         sent++;
+    }
     const uint64_t due_ns = node_deadline(m->node);
     const uint64_t busy_ns = stopwatch_read(start_ns) + (cheap_curve_operations - curves) * CURVE_NS +
                              (uint64_t)(received + sent) * FRAME_NS;

@@ -67,11 +67,13 @@ static struct event take_first(void)
 {
     const struct event first = heap[0], last = heap[--event_count];
     size_t at = 0;
-    for (size_t child; (child = 2 * at + 1) < event_count; at = child) {
-        child += child + 1 < event_count && precedes(&heap[child + 1], &heap[child]);
+    for (size_t child = 2 * at + 1; child < event_count; child = 2 * at + 1) {
+        if (child + 1 < event_count && precedes(&heap[child + 1], &heap[child]))
+            child++;
         if (!precedes(&heap[child], &last))
             break;
         heap[at] = heap[child];
+        at = child;
     }
     heap[at] = last;
     return first;

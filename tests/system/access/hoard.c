@@ -66,13 +66,15 @@ static _Atomic long refused_waits;
 static void *wait_for_pipe(void *fd)
 {
     char byte;
-    refused_waits += read(*(int *)fd, &byte, 1) < 0;
+    if (read(*(int *)fd, &byte, 1) < 0)
+        refused_waits++;
     return NULL;
 }
 
 static void *wait_for_lock(void *fd)
 {
-    refused_waits += fcntl(*(int *)fd, F_SETLKW, &(struct flock){.l_type = F_WRLCK}) < 0;
+    if (fcntl(*(int *)fd, F_SETLKW, &(struct flock){.l_type = F_WRLCK}) < 0)
+        refused_waits++;
     return NULL;
 }
 
@@ -95,8 +97,11 @@ static bool take_pipe_wait(void)
 static bool take_lock_wait(void)
 {
     static int fd;
-    if (!fd && fcntl(fd = new_file(), F_OFD_SETLK, &(struct flock){.l_type = F_WRLCK}) != 0)
-        return false;
+    if (!fd) {
+        fd = new_file();
+        if (fcntl(fd, F_OFD_SETLK, &(struct flock){.l_type = F_WRLCK}) != 0)
+            return false;
+    }
     return start_waiter(wait_for_lock, &fd);
 }
 
@@ -126,8 +131,10 @@ static bool take_mapped_page(void)
     static volatile char *next;
     if (!next) {
         const int fd = new_file();
-        if (ftruncate(fd, bytes) != 0 ||
-            (next = mmap(NULL, bytes, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0)) == MAP_FAILED)
+        if (ftruncate(fd, bytes) != 0)
+            return false;
+        next = mmap(NULL, bytes, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
+        if (next == MAP_FAILED)
             return false;
         signal(SIGBUS, give_up);
     }

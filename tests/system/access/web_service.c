@@ -26,13 +26,17 @@ static int serve(void)
         listen(listener, 8))
         return 1;
     dprintf(STDOUT_FILENO, "listening on %s:8080\n", host);
-    for (int client; (client = accept(listener, NULL, NULL)) >= 0; close(client))
+    for (int client = accept(listener, NULL, NULL); client >= 0; client = accept(listener, NULL, NULL)) {
         if (read(client, request, sizeof request) > 0)
             dprintf(client, "HTTP/1.0 200 OK\r\n\r\nHello from %s\n", host);
+        close(client);
+    }
     return 1;
 }
 
 int main(int argc, char **argv)
 {
-    return argc > 1 ? resolve(argv[1]) : serve();
+    if (argc > 1)
+        return resolve(argv[1]);
+    return serve();
 }

@@ -77,7 +77,7 @@ static void copy_file(const char *path, uint32_t mode)
     struct opener o;
     const int fd = open(path, O_RDONLY);
     OK(opener_open(on(1), path, OPEN_WRITE | OPEN_CREATE, mode, NO_FENCE, &o));
-    for (ssize_t count; (count = read(fd, block, sizeof block));) {
+    for (ssize_t count = read(fd, block, sizeof block); count; count = read(fd, block, sizeof block)) {
         EXPECT(count > 0);
         OK(opener_write(&o, FILE_OFFSET_OWN, (struct slice){block, (size_t)count}, NO_ORIGIN));
     }

@@ -41,7 +41,8 @@ static void run_threads(void)
 
 static void count_signal(int number)
 {
-    signals += number == SIGUSR1;
+    if (number == SIGUSR1)
+        signals++;
 }
 
 static void correct(void)

@@ -169,7 +169,8 @@ int main(int argc, char **argv)
         for (const struct test *test = tables[i]; test->name; test++)
             if (argc == 1 || strcmp(argv[1], test->name) == 0) {
                 count++;
-                failures += !passes(test);
+                if (!passes(test))
+                    failures++;
             }
     printf("%d tests, %d failed\n", count, failures);
     return failures != 0;

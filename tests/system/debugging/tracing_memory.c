@@ -139,7 +139,10 @@ static void threads(void)
     const pid_t pid = start(add_thread, NULL);
     DIR *list = fdopendir(open_proc(pid, "task", O_RDONLY));
     int count = 0;
-    for (const struct dirent *entry; list && (entry = readdir(list));) {
+    while (list) {
+        const struct dirent *entry = readdir(list);
+        if (!entry)
+            break;
         const pid_t id = atoi(entry->d_name);
         if (!id)
             continue;

@@ -290,7 +290,8 @@ static void timeouts(void)
     int status;
     for (;; usleep(10000)) {
         ptrace(PTRACE_ATTACH, pid, 0, 0);
-        if (!WIFSTOPPED(status = status_of(pid)))
+        status = status_of(pid);
+        if (!WIFSTOPPED(status))
             break;
         DO(DETACH, pid, 0, 0);
     }

@@ -145,9 +145,12 @@ static void debug_until(pid_t pid, char *at, enum stage stage)
     struct user_regs_struct r = registers_of(pid);
     const unsigned long spare = r.rsi;
     poke(pid, copy, at == at_add ? "\x48\xff\x86\0\0\0" : at, 7); /* incq 0(%rsi) */
-    r.rip = stage >= REWOUND ? (unsigned long)at : r.rip;
-    r.rsi = stage >= HALF_DISPLACED ? (unsigned long)&written : r.rsi;
-    r.rip = stage >= DISPLACED ? (unsigned long)copy : r.rip;
+    if (stage >= REWOUND)
+        r.rip = (unsigned long)at;
+    if (stage >= HALF_DISPLACED)
+        r.rsi = (unsigned long)&written;
+    if (stage >= DISPLACED)
+        r.rip = (unsigned long)copy;
     DO(SETREGS, pid, 0, &r);
     if (stage < STEPPED)
         return;

@@ -25,7 +25,8 @@ static size_t add(unsigned char *message, size_t length, unsigned char type, con
 {
     memcpy(message + length, (unsigned char[]){0xc0, HEAD_BYTES, 0, type, 0, 1, 0, 0, 0, 60, 0, bytes}, 12);
     memcpy(message + length + 12, data, bytes);
-    message[6] += ++message[7] == 0;
+    if (++message[7] == 0)
+        message[6]++;
     return length + 12 + bytes;
 }
 
@@ -61,7 +62,10 @@ static int bound(int type)
 
 static int serve_connections(int listener)
 {
-    for (int fd; (fd = accept(listener, NULL, NULL)) >= 0; close(fd)) {
+    for (int fd;; close(fd)) {
+        fd = accept(listener, NULL, NULL);
+        if (fd < 0)
+            break;
         unsigned char m[2 + ANSWER_MAX] = {0};
         if (recv(fd, m, 2, MSG_WAITALL) != 2 || recv(fd, m + 2, m[1], MSG_WAITALL) != m[1])
             continue;
@@ -162,11 +166,16 @@ static int options(void)
 
 int main(int argc, char **argv)
 {
-    if (argc == 2)
-        return strcmp(argv[1], "serve") == 0 ? serve() : options();
+    if (argc == 2) {
+        if (strcmp(argv[1], "serve") == 0)
+            return serve();
+        return options();
+    }
     if (argc == 4)
         return ask((int)strtol(argv[2], NULL, 10), argv[3], strcmp(argv[1], "ask-tcp") == 0);
     if (strcmp(argv[1], "reverse") == 0)
         return reverse(argv[2]);
-    return strcmp(argv[1], "crowd") == 0 ? crowd(argv[2]) : find(argv[2]);
+    if (strcmp(argv[1], "crowd") == 0)
+        return crowd(argv[2]);
+    return find(argv[2]);
 }

@@ -77,8 +77,12 @@ static void gather(bool (*make)(void), int processes, long each)
     while (started < processes && !*error) {
         MUST((children[started] = fork()) >= 0);
         if (!children[started++]) {
-            for (long i = 0; i < each && !(*error = make() ? 0 : errno); i++)
+            for (long i = 0; i < each; i++) {
+                *error = make() ? 0 : errno;
+                if (*error)
+                    break;
                 ++*total;
+            }
             MUST(write(done[1], "", 1) == 1);
             rest(NULL);
         }

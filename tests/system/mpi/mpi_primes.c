@@ -27,7 +27,8 @@ int main(int argc, char **argv)
     MPI_Comm_rank(COMM_WORLD, &rank);
     MPI_Comm_size(COMM_WORLD, &size);
     for (long n = rank, limit = strtol(argv[1], NULL, 10); n < limit; n += size)
-        own += is_prime(n);
+        if (is_prime(n))
+            own++;
     MPI_Allreduce(&own, &total, 1, TYPE_LONG, OP_SUM, COMM_WORLD);
     for (int step = 0; step < size; step++, around += own)
         MPI_Sendrecv_replace(&own, 1, TYPE_LONG, (rank + 1) % size, 0, (rank + size - 1) % size, 0, COMM_WORLD,

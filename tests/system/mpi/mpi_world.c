@@ -73,7 +73,8 @@ static void pass_around(int rank, int size, void *world)
             sent[i] = (count + i) * size + rank;
         CALL(Sendrecv, sent, count, longs, next, 0, received, count, longs, previous, 0, world, status);
         for (int i = 0; i < count; i++)
-            wrong += received[i] != (count + i) * size + previous;
+            if (received[i] != (count + i) * size + previous)
+                wrong++;
         if (wrong)
             printf("rank %d, message of %d: %d wrong values\n", rank, count, wrong);
     }
@@ -105,7 +106,8 @@ static void exchange_blocks(int rank, int size, int syncs, void *world)
         settle(file, syncs, world);
         CALL(File_read_at, file, (rank + step + 1) % size * sizeof block, block, LONGS, longs, status);
         for (int i = 0; i < LONGS; i++)
-            wrong += block[i] != step * size + (rank + 1) % size;
+            if (block[i] != step * size + (rank + 1) % size)
+                wrong++;
         if (wrong)
             printf("rank %d, step %d: %d wrong values\n", rank, step, wrong);
         settle(file, syncs, world);

@@ -68,7 +68,8 @@ static int correct(void)
 
     int mapped = 0;
     for (int i = 0; i < 48; i++) /* 3 GiB, which valgrind places from low addresses up */
-        mapped += mmap(NULL, 64 << 20, PROT_NONE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0) != MAP_FAILED;
+        if (mmap(NULL, 64 << 20, PROT_NONE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0) != MAP_FAILED)
+            mapped++;
     printf("mapped %d\n", mapped);
 
     fflush(stdout);
@@ -105,5 +106,7 @@ int main(int argc, char **argv)
 {
     if (strcmp(argv[1], "errors") == 0)
         return make_errors();
-    return strcmp(argv[1], "race") == 0 ? race() : correct();
+    if (strcmp(argv[1], "race") == 0)
+        return race();
+    return correct();
 }

@@ -99,8 +99,10 @@ void memory_write(void)
 {
     for (enum rank rank = 0; rank < RANKS; rank++) {
         struct captured_region r = {0};
-        err_t err;
-        while ((err = capture(OP_CAPTURE_REGION, crashed.process, r.end, &r, false).err) != E_NOT_FOUND) {
+        for (;;) {
+            const err_t err = capture(OP_CAPTURE_REGION, crashed.process, r.end, &r, false).err;
+            if (err == E_NOT_FOUND)
+                break;
             require(err);
             if (r.flags & VM_READ && !r.pinned && rank_of(&r) == rank)
                 write_region(r.start);

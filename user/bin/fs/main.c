@@ -67,7 +67,9 @@ static int drain_command(char **words)
     const uint32_t node = (uint32_t)node_number(p.operands[0]);
     const char *disk = p.operands[1];
     const handle_t cluster = os_startup_handle(STARTUP_CLUSTER);
-    const err_t err = cluster ? fs_drain(file_server(), DEADLINE_NEVER, node, undo, disk, cluster) : E_NO_RIGHT;
+    err_t err = E_NO_RIGHT;
+    if (cluster)
+        err = fs_drain(file_server(), DEADLINE_NEVER, node, undo, disk, cluster);
     if (err)
         errx(1, "disk '%s' of node %u: %s", disk, node, drain_error_text(err == E_TOO_LONG ? E_NOT_FOUND : err));
     char action[CONTROL_ACTION_BYTES];
@@ -83,7 +85,9 @@ static int abandon_command(const char *number, bool accepted)
     if (!accepted)
         errx(1, "writes that only abandoned stores hold are lost permanently; add --accept-data-loss to go ahead");
     handle_t cluster = os_startup_handle(STARTUP_CLUSTER);
-    err_t err = cluster ? fs_abandon(file_server(), DEADLINE_NEVER, (uint32_t)node, cluster) : E_NO_RIGHT;
+    err_t err = E_NO_RIGHT;
+    if (cluster)
+        err = fs_abandon(file_server(), DEADLINE_NEVER, (uint32_t)node, cluster);
     if (err == E_NO_RIGHT)
         errx(1, "abandoning a store needs the permission `admin`");
     if (err == E_BUSY)
@@ -116,18 +120,27 @@ static int fs_command(char **words)
     const char *verb = p.count ? p.operands[0] : "status";
     words = p.operands + (p.count > 0);
     p = (struct cli_parser){0};
-    if (!strcmp(verb, "status"))
-        return cli_parse(&p, fs_options, words) ? status_command(json) : cli_usage(&p, usage);
+    if (!strcmp(verb, "status")) {
+        if (cli_parse(&p, fs_options, words))
+            return status_command(json);
+        return cli_usage(&p, usage);
+    }
     if (!strcmp(verb, "snapshot"))
         return snapshot_command(words, json, usage);
-    if (!strcmp(verb, "usage"))
-        return cli_parse(&p, fs_usage_options, words) ? usage_command(of_groups, json) : cli_usage(&p, usage);
+    if (!strcmp(verb, "usage")) {
+        if (cli_parse(&p, fs_usage_options, words))
+            return usage_command(of_groups, json);
+        return cli_usage(&p, usage);
+    }
     if (!strcmp(verb, "quota") && !json)
         return quota_command(words);
     if (!strcmp(verb, "drain") && !json)
         return drain_command(words);
-    if (!strcmp(verb, "scrub") && !json)
-        return cli_parse(&p, fs_scrub_options, words) ? scrub_command(!no_wait) : cli_usage(&p, usage);
+    if (!strcmp(verb, "scrub") && !json) {
+        if (cli_parse(&p, fs_scrub_options, words))
+            return scrub_command(!no_wait);
+        return cli_usage(&p, usage);
+    }
     const bool abandons = !strcmp(verb, "abandon");
     p = (struct cli_parser){.rules = abandons ? 0 : CLI_DASH_OPERANDS, .max = 1};
     if (!cli_parse(&p, abandons ? fs_abandon_options : fs_options, words))
@@ -152,7 +165,9 @@ static int run(int argc, char **argv)
     const char *program = slash ? slash + 1 : argv[0];
     if (strcmp(program, "mount") == 0)
         return mount_command(argc, argv);
-    return strcmp(program, "df") ? fs_command(argv + 1) : df_command(argc, argv);
+    if (strcmp(program, "df"))
+        return fs_command(argv + 1);
+    return df_command(argc, argv);
 }
 
 int main(int argc, char **argv)

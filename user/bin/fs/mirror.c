@@ -25,7 +25,9 @@ static const char *explain(err_t err)
 static err_t set_mirror(bool is_on)
 {
     const handle_t cluster = os_startup_handle(STARTUP_CLUSTER);
-    const err_t err = cluster ? replicas_set_mirror(file_server(), DEADLINE_NEVER, is_on, cluster) : E_NO_RIGHT;
+    err_t err = E_NO_RIGHT;
+    if (cluster)
+        err = replicas_set_mirror(file_server(), DEADLINE_NEVER, is_on, cluster);
     if (!err)
         control_event_report(cluster, NULL, 0, is_on ? "fs mirror on" : "fs mirror off");
     return err;
@@ -36,7 +38,11 @@ int mirror_command(const char *choice)
     bool is_on = choice && strcmp(choice, "on") == 0;
     if (choice && !is_on && strcmp(choice, "off") != 0)
         errx(2, "`fs mirror` takes `on` or `off`, not '%s'", choice);
-    const err_t err = choice ? set_mirror(is_on) : replicas_get_mirror(file_server(), DEADLINE_NEVER, &is_on);
+    err_t err;
+    if (choice)
+        err = set_mirror(is_on);
+    else
+        err = replicas_get_mirror(file_server(), DEADLINE_NEVER, &is_on);
     if (err)
         errx(1, "%s", explain(err));
     puts(is_on ? "on: a single node keeps copies of /data on up to three of its disks"

@@ -106,7 +106,9 @@ uint32_t mount_probe(const char *name, char reason_out[NET_MOUNTS_STATE_REASON_M
     handle_t client;
     uint32_t state;
     err_t err = shoal_net_client(name, &client);
-    if (!err && !(err = net_mounts_state(client, os_deadline_ms(PROBE_MS), true, &state, reason_out)))
+    if (!err)
+        err = net_mounts_state(client, os_deadline_ms(PROBE_MS), true, &state, reason_out);
+    if (!err)
         return state;
     snprintf(reason_out, NET_MOUNTS_STATE_REASON_MAX + 1, "this node's NFS client does not answer (%s); see `service`",
              os_error_text(err));
@@ -245,6 +247,7 @@ int mount_command(int argc, char **argv)
         return add_command(argv + 2, argc, argv);
     if (strcmp(verb, "remove") == 0)
         return remove_command(argv + 2, argc, argv);
-    return cli_parse(&p, mount_options, argv + 1 + (strcmp(verb, "list") == 0)) ? list_command(json)
-                                                                                : cli_usage(&p, usage);
+    if (cli_parse(&p, mount_options, argv + 1 + (strcmp(verb, "list") == 0)))
+        return list_command(json);
+    return cli_usage(&p, usage);
 }

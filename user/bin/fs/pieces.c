@@ -111,16 +111,22 @@ static void count_piece(const struct fs_piece *piece, struct findings *findings)
 {
     unsigned good = 0, all = 0;
     for (; all < sizeof piece->copies && piece->copies[all]; all++)
-        good += piece->copies[all] == FS_COPY_GOOD;
-    findings->chunks += piece->offset != FS_PIECE_INODE;
-    findings->degraded += good < all;
-    findings->damaged += !good;
+        if (piece->copies[all] == FS_COPY_GOOD)
+            good++;
+    if (piece->offset != FS_PIECE_INODE)
+        findings->chunks++;
+    if (good < all)
+        findings->degraded++;
+    if (!good)
+        findings->damaged++;
 }
 
 static void count_unchecked(struct findings *total, bool is_denied)
 {
-    total->denied += is_denied;
-    total->skipped += !is_denied;
+    if (is_denied)
+        total->denied++;
+    if (!is_denied)
+        total->skipped++;
 }
 
 /* A finding must repeat, because a file that is being rewritten can lose chunks under the check. */
@@ -149,8 +155,10 @@ static err_t check_file(const struct location *at, struct findings *total)
     }
     total->files++;
     total->chunks += file.chunks;
-    total->damaged += err || file.damaged;
-    total->degraded += !err && !file.damaged && file.degraded;
+    if (err || file.damaged)
+        total->damaged++;
+    if (!err && !file.damaged && file.degraded)
+        total->degraded++;
     return err;
 }
 
@@ -172,7 +180,11 @@ static void check_tree(const struct location *at, struct findings *total)
         return;
     const int fd = openat(at->directory, at->name, O_RDONLY | O_DIRECTORY);
     DIR *directory = fd < 0 ? NULL : fdopendir(fd);
-    for (const struct dirent *entry; directory && (errno = 0, entry = readdir(directory));) {
+    while (directory) {
+        errno = 0;
+        const struct dirent *entry = readdir(directory);
+        if (!entry)
+            break;
         const struct location child = {fd, entry->d_name, .parent = at, .shown = entry->d_name};
         if (entry->d_type != DT_DIR)
             check_file(&child, total);

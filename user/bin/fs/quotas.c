@@ -52,8 +52,12 @@ int usage_command(bool of_groups, bool json)
         json_array(&j, NULL);
     else
         fprintf(j.out, ROW, of_groups ? "GROUP" : "OWNER", "USED", "QUOTA", "FILES", "QUOTA");
-    if (json ? control_space_each(&c, of_groups, control_space_json, &j)
-             : control_space_each(&c, of_groups, print_row, j.out))
+    bool failed;
+    if (json)
+        failed = control_space_each(&c, of_groups, control_space_json, &j);
+    else
+        failed = control_space_each(&c, of_groups, print_row, j.out);
+    if (failed)
         errx(1, "%s", c.error);
     if (json)
         json_end(&j);
@@ -105,7 +109,9 @@ static uint64_t read_limit(uint32_t user, enum quota_resource resource, const ch
 static void set_limit(uint32_t user, enum quota_resource resource, uint64_t limit)
 {
     const handle_t cluster = os_startup_handle(STARTUP_CLUSTER);
-    const err_t err = cluster ? quotas_set(file_server(), DEADLINE_NEVER, user, resource, limit, cluster) : E_NO_RIGHT;
+    err_t err = E_NO_RIGHT;
+    if (cluster)
+        err = quotas_set(file_server(), DEADLINE_NEVER, user, resource, limit, cluster);
     if (err == E_NO_RIGHT)
         errx(1, "setting a quota needs the permission `admin`");
     if (err == E_NOT_SUPPORTED)

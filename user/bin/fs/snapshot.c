@@ -124,7 +124,9 @@ static void print_table(const struct catalog *c, bool has_sizes)
 static int list(bool json, bool wants_sizes)
 {
     struct catalog *c = read_catalog();
-    const err_t err = wants_sizes && c->count ? measure(c) : E_OK;
+    err_t err = E_OK;
+    if (wants_sizes && c->count)
+        err = measure(c);
     if (err)
         warnx("cannot measure the snapshots: %s", explain(err));
     (json ? print_json : print_table)(c, wants_sizes && !err);
@@ -167,8 +169,10 @@ static int schedule(uint64_t hourly, uint64_t daily)
 {
     struct catalog *c = read_catalog();
     char arguments[48];
-    c->hourly = hourly == UNCHANGED ? c->hourly : (uint32_t)hourly;
-    c->daily = daily == UNCHANGED ? c->daily : (uint32_t)daily;
+    if (hourly != UNCHANGED)
+        c->hourly = (uint32_t)hourly;
+    if (daily != UNCHANGED)
+        c->daily = (uint32_t)daily;
     if (hourly != UNCHANGED || daily != UNCHANGED) {
         const err_t err = snapshots_schedule(file_server(), DEADLINE_NEVER, c->hourly, c->daily, authority());
         if (err == E_RANGE)
@@ -191,15 +195,24 @@ int snapshot_command(char **words, bool json, const char *usage)
                                                      CLI_NUMBER("daily", 0, &daily, 0, FS_SCHEDULED_MAX), CLI_END};
     const char *verb = *words && **words != '-' ? *words++ : "list";
     struct cli_parser p = {0};
-    if (!strcmp(verb, "list"))
-        return cli_parse(&p, fs_list_options, words) ? list(json, !no_sizes) : cli_usage(&p, usage);
+    if (!strcmp(verb, "list")) {
+        if (cli_parse(&p, fs_list_options, words))
+            return list(json, !no_sizes);
+        return cli_usage(&p, usage);
+    }
     if (json)
         errx(2, "`fs snapshot %s` has no --json", verb);
-    if (!strcmp(verb, "schedule"))
-        return cli_parse(&p, fs_schedule_options, words) ? schedule(hourly, daily) : cli_usage(&p, usage);
+    if (!strcmp(verb, "schedule")) {
+        if (cli_parse(&p, fs_schedule_options, words))
+            return schedule(hourly, daily);
+        return cli_usage(&p, usage);
+    }
     p = (struct cli_parser){.min = 1, .max = CLI_ANY};
-    if (!strcmp(verb, "remove"))
-        return cli_parse(&p, NULL, words) ? remove_all(p.operands) : cli_usage(&p, usage);
+    if (!strcmp(verb, "remove")) {
+        if (cli_parse(&p, NULL, words))
+            return remove_all(p.operands);
+        return cli_usage(&p, usage);
+    }
     p = (struct cli_parser){.max = 1};
     if (strcmp(verb, "create") != 0)
         (void)cli_fail(&p, "unknown command: snapshot %s", verb);

@@ -110,7 +110,8 @@ static struct fs_store_row scrub_totals(uint32_t *absent)
     if (report->status.health == FS_UNAVAILABLE)
         errx(1, "%s", control_storage_error_text(E_IO));
     for (const struct fs_store_row *row = report->stores; row < report->stores + report->status.store_count; row++) {
-        *absent += row->state >= FS_STORE_DOWN && row->state < FS_STORE_SPARE;
+        if (row->state >= FS_STORE_DOWN && row->state < FS_STORE_SPARE)
+            (*absent)++;
         if (row->state >= FS_STORE_DOWN)
             continue;
         sum.visited += row->visited;

@@ -37,8 +37,10 @@ static bool check_disk(handle_t server, uint32_t index, const struct disk_row *r
                    os_error_text(err != E_OK ? err : (err_t)flush_error));
             return true;
         }
-        slowest_read_ns = read_ns > slowest_read_ns ? read_ns : slowest_read_ns;
-        slowest_flush_ns = flush_ns > slowest_flush_ns ? flush_ns : slowest_flush_ns;
+        if (read_ns > slowest_read_ns)
+            slowest_read_ns = read_ns;
+        if (flush_ns > slowest_flush_ns)
+            slowest_flush_ns = flush_ns;
         all_flushes_ns += flush_ns;
     }
     char flushes[48] = "read-only";

@@ -71,9 +71,12 @@ static void print_table(const struct disk_row *first, uint32_t count)
 {
     int driver = 12, serial = sizeof "SERIAL", model = sizeof "MODEL";
     for (const struct disk_row *row = first; row < first + count; row++) {
-        driver = (int)strlen(row->driver) > driver ? (int)strlen(row->driver) : driver;
-        serial = (int)strlen(row->serial) > serial ? (int)strlen(row->serial) : serial;
-        model = (int)strlen(row->model) > model ? (int)strlen(row->model) : model;
+        if ((int)strlen(row->driver) > driver)
+            driver = (int)strlen(row->driver);
+        if ((int)strlen(row->serial) > serial)
+            serial = (int)strlen(row->serial);
+        if ((int)strlen(row->model) > model)
+            model = (int)strlen(row->model);
     }
     printf("DISK   %-*s   SIZE SECTOR  %-*s  %-*s  CONTENT\n", driver, "DRIVER", serial, "SERIAL", model, "MODEL");
     for (const struct disk_row *row = first; row < first + count; row++) {
@@ -201,7 +204,9 @@ static int initialise(const char *word, bool confirmed, bool data_only)
         return fail("nothing was erased; confirm at a terminal, or add --yes");
     if (!confirmed && !confirm(row))
         return fail("nothing was erased: the answer was not %s", name_of(row).bytes);
-    err_t err = data_only ? E_EXISTS : disks_init(server, DEADLINE_NEVER, (uint32_t)(row - rows), row->serial);
+    err_t err = E_EXISTS;
+    if (!data_only)
+        err = disks_init(server, DEADLINE_NEVER, (uint32_t)(row - rows), row->serial);
     const bool adds = err == E_EXISTS && control_storage_takes_disks();
     if (adds)
         err = disks_add(server, DEADLINE_NEVER, (uint32_t)(row - rows), row->serial);

@@ -36,7 +36,9 @@ static int hw_command(char **argv)
     struct cli_parser p = {.max = 2};
     if (!cli_parse(&p, hw_options, argv + 1) || (p.count && strcmp(p.operands[0], "test") != 0))
         return cli_usage(&p, usage_text());
-    return p.count ? test_run(p.operands[1], json) : hw_run(json);
+    if (p.count)
+        return test_run(p.operands[1], json);
+    return hw_run(json);
 }
 
 static int disk_command(int argc, char **argv)

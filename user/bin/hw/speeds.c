@@ -55,8 +55,10 @@ void measure_clocks(const struct system_info *system)
     for (uint32_t cpu = 0; cpu < system->cpus; cpu++) {
         move_to(cpu);
         const uint64_t mhz = clock_mhz();
-        slowest = mhz < slowest ? mhz : slowest;
-        fastest = mhz > fastest ? mhz : fastest;
+        if (mhz < slowest)
+            slowest = mhz;
+        if (mhz > fastest)
+            fastest = mhz;
     }
     move_freely();
     measured("clock", "slowest", slowest, "MHz");

@@ -29,7 +29,8 @@ void report(const char *check, enum verdict verdict, const char *format, ...)
     va_start(arguments, format);
     vsnprintf(detail, sizeof detail, format, arguments);
     va_end(arguments);
-    failures += verdict == FAILED;
+    if (verdict == FAILED)
+        failures++;
     if (!json) {
         printf("%-8s %-8s %s\n", check, words[verdict], detail);
         fflush(stdout); /* the next check may hang the machine */

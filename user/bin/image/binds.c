@@ -64,7 +64,12 @@ bool binds_replace_data(const struct binds *b)
 
 static void export(const char *name, const char *value)
 {
-    if (value[0] ? setenv(name, value, 1) : unsetenv(name))
+    bool failed;
+    if (value[0])
+        failed = setenv(name, value, 1);
+    else
+        failed = unsetenv(name);
+    if (failed)
         err(STATUS_CANNOT_RUN, "%s", name);
 }
 
@@ -133,10 +138,15 @@ static int make_target(const struct sched_volume *v, bool is_file)
 static void attach(uint32_t number, const struct sched_volume *v, bool is_file)
 {
     struct stat status;
-    const int error = stat(v->target, &status) == 0 ? 0 : make_target(v, is_file);
+    int error = 0;
+    if (stat(v->target, &status) != 0)
+        error = make_target(v, is_file);
     char *target = error ? NULL : realpath(v->target, NULL);
-    if (!target || stat(target, &status) != 0)
-        refuse(v, v->target, strerror(error ? error : errno));
+    if (!target || stat(target, &status) != 0) {
+        if (!error)
+            error = errno;
+        refuse(v, v->target, strerror(error));
+    }
     if (S_ISDIR(status.st_mode) == is_file)
         refuse(v, v->source,
                is_file ? "it is a file, and the image has a directory" : "it is a directory, and the image has a file");
@@ -146,7 +156,9 @@ static void attach(uint32_t number, const struct sched_volume *v, bool is_file)
     const uint32_t flags =
         (v->is_read_only ? VOLUME_READ_ONLY : 0) | (is_file ? VOLUME_FILE : 0) | (is_nested ? VOLUME_NESTED : 0);
     err_t failure = is_nested ? E_OK : images_mount_point(shoal_root(), DEADLINE_NEVER, true, target);
-    if (failure || (failure = shoal_root_add_volume(number, v->source, target, flags)))
+    if (!failure)
+        failure = shoal_root_add_volume(number, v->source, target, flags);
+    if (failure)
         refuse(v, target, os_error_text(failure));
     free(target);
 }
@@ -158,7 +170,9 @@ static void choose_data(const struct binds *b)
     for (uint32_t i = 0; i < b->count; i++)
         is_images |= sched_path_is_under(b->list[i].target, MOUNT_DATA);
     err_t failure = images_mount_point(shoal_root(), DEADLINE_NEVER, !is_images, MOUNT_DATA);
-    if (failure || (failure = shoal_root_add_volume(0, is_images ? "" : MOUNT_DATA, MOUNT_DATA, 0)))
+    if (!failure)
+        failure = shoal_root_add_volume(0, is_images ? "" : MOUNT_DATA, MOUNT_DATA, 0);
+    if (failure)
         refuse(b->list, MOUNT_DATA, os_error_text(failure));
 }
 

@@ -64,7 +64,10 @@ static void replace_items(struct image_settings *s, enum image_item kind, const 
 
 static void change_settings(const struct build *b, struct image_settings *s)
 {
-    for (const char *variable = NULL; (variable = image_setting(&b->variables, IMAGE_VARIABLE, variable));) {
+    for (const char *variable = NULL;;) {
+        variable = image_setting(&b->variables, IMAGE_VARIABLE, variable);
+        if (!variable)
+            break;
         remove_items(s, IMAGE_VARIABLE, variable, strcspn(variable, "=") + 1);
         add_item(s, IMAGE_VARIABLE, variable);
     }
@@ -139,10 +142,14 @@ static handle_t mount_base(const char *base, image_hash hash_out, struct image_s
 {
     handle_t root;
     int error = image_hold(os_account(), base, hash_out, &root);
-    if (error || (error = image_settings_read(os_account(), hash_out, settings_out)))
+    if (!error)
+        error = image_settings_read(os_account(), hash_out, settings_out);
+    if (error)
         errx(STATUS_NO_IMAGE, "%s: %s", base, image_store_error(error));
     err_t failure = root ? E_OK : image_mount(hash_out, &root);
-    if (failure || (failure = images_begin_build(root, DEADLINE_NEVER)))
+    if (!failure)
+        failure = images_begin_build(root, DEADLINE_NEVER);
+    if (failure)
         errx(STATUS_NO_IMAGE, "%s: %s", base, mount_error(failure));
     return root;
 }

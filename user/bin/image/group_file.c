@@ -49,7 +49,8 @@ static bool compose(const struct control_groups *groups, const struct text *old,
         fprintf(to, "%s:x:%u:%s\n", groups->at[i].name, groups->at[i].id, groups->at[i].members);
     for (size_t at = 0, length; at < old->bytes; at += length) {
         length = strcspn(old->at + at, "\n");
-        length += at + length < old->bytes;
+        if (at + length < old->bytes)
+            length++;
         if (!is_of_cluster(old->at + at))
             fwrite(old->at + at, 1, length, to);
     }

@@ -14,14 +14,15 @@ static void read_exactly(FILE *in, void *to, size_t bytes)
 
 static struct image_header *read_index(FILE *in)
 {
-    struct image_header header = {0}, *index;
+    struct image_header header = {0};
     const char *why;
     (void)fread(&header, 1, sizeof header, in); /* a short one fails its check */
     if (ferror(in))
         adding_refuse("%s", strerror(errno));
     if (image_header_check(&header, &why))
         adding_refuse("%s", why);
-    if (!(index = malloc(image_index_bytes(&header))))
+    struct image_header *index = malloc(image_index_bytes(&header));
+    if (!index)
         adding_refuse("out of memory");
     *index = header;
     read_exactly(in, index + 1, image_index_bytes(index) - sizeof header);

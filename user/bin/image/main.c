@@ -44,7 +44,9 @@ static int parse_default(char **words)
         return cli_usage(&p, usage_text);
     if (unset && p.count)
         errx(STATUS_USAGE, "--unset takes no name");
-    return unset || p.count ? set_default_command(all, p.operands[0]) : show_default_command(all);
+    if (unset || p.count)
+        return set_default_command(all, p.operands[0]);
+    return show_default_command(all);
 }
 
 static int parse_login(char **words)
@@ -70,7 +72,9 @@ static int image_command_line(int argc, char **argv)
         return parse_and_import(argv + 2);
     if (strcmp(verb, "remove") == 0) {
         struct cli_parser p = {.rules = CLI_DASH_OPERANDS, .min = 1, .max = CLI_ANY};
-        return cli_parse(&p, NULL, argv + 2) ? remove_command(p.operands) : cli_usage(&p, usage_text);
+        if (cli_parse(&p, NULL, argv + 2))
+            return remove_command(p.operands);
+        return cli_usage(&p, usage_text);
     }
     if (strcmp(verb, "default") == 0)
         return parse_default(argv + 2);
@@ -78,11 +82,15 @@ static int image_command_line(int argc, char **argv)
         return parse_login(argv + 2);
     if (strcmp(verb, "reset") == 0) {
         struct cli_parser p = {.max = 1};
-        return cli_parse(&p, NULL, argv + 2) ? reset_command(p.operands[0]) : cli_usage(&p, usage_text);
+        if (cli_parse(&p, NULL, argv + 2))
+            return reset_command(p.operands[0]);
+        return cli_usage(&p, usage_text);
     }
     if (strcmp(verb, "prune") == 0) {
         struct cli_parser p = {0};
-        return cli_parse(&p, NULL, argv + 2) ? prune_command() : cli_usage(&p, usage_text);
+        if (cli_parse(&p, NULL, argv + 2))
+            return prune_command();
+        return cli_usage(&p, usage_text);
     }
     if (strcmp(verb, "add") == 0)
         errx(STATUS_USAGE,

@@ -21,7 +21,12 @@ int list_command(bool json)
     control_open(&c, os_startup_handle(STARTUP_CLUSTER), DEADLINE_NEVER);
     if (!json)
         printf("%-24s %-12s %10s  %s\n", "NAME", "HASH", "SIZE", "ADDED");
-    if (json ? control_images_write(&c, &(struct json){.out = stdout}) : control_images_each(&c, print_image, NULL))
+    bool failed;
+    if (json)
+        failed = control_images_write(&c, &(struct json){.out = stdout});
+    else
+        failed = control_images_each(&c, print_image, NULL);
+    if (failed)
         errx(1, "%s", c.error);
     control_close(&c);
     return 0;

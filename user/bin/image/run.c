@@ -162,8 +162,12 @@ static void attach_volumes(struct options *o, const char *name, bool is_own_prog
         binds_inherit(b);
     binds_prepare(b, user_of(o), o->inherit);
     binds_attach(b, attach_data_folder(o, name, is_own_program && image_declares_data(&settings)));
-    for (const char *path = NULL; warns && (path = image_next_lost_volume(&settings, b->list, b->count, path));)
+    for (const char *path = NULL; warns;) {
+        path = image_next_lost_volume(&settings, b->list, b->count, path);
+        if (!path)
+            break;
         warnx(IMAGE_LOST_VOLUME_FORMAT, known_as(name), path, path);
+    }
 }
 
 static err_t read_settings(void)
@@ -182,9 +186,9 @@ static bool enter(const char *name, struct options *o, const char *directory, bo
     strlcpy(hash, name, sizeof hash);
     if (o->inherit && !o->binds.count && image_current(current) && strcmp(current, hash) == 0)
         return false;
-    int error = image_is_hash(hash)
-                    ? 0
-                    : image_hold(os_account(), name, hash, &(handle_t){0}); /* the handle ends with `exec` */
+    int error = 0;
+    if (!image_is_hash(hash))
+        error = image_hold(os_account(), name, hash, &(handle_t){0}); /* the handle ends with `exec` */
     if (error)
         errx(STATUS_NO_IMAGE, "%s: %s", name, image_store_error(error));
     const bool has_joined = o->joins && join_task(hash), is_apart = o->inherit && o->binds.count;
@@ -224,7 +228,7 @@ static void apply_environment(const struct options *o)
     char *path;
     if (!o->inherit)
         set("PATH", DEFAULT_PATH);
-    for (char *variable = NULL; (variable = next_item(IMAGE_VARIABLE, variable));)
+    for (char *variable = next_item(IMAGE_VARIABLE, NULL); variable; variable = next_item(IMAGE_VARIABLE, variable))
         put(variable);
     for (char **variable = o->variables; variable < o->variables + o->variable_count; variable++)
         if (strncmp(*variable, VOLUME_VARIABLE "=", sizeof VOLUME_VARIABLE) != 0) /* it is set only with a volume */
@@ -276,7 +280,7 @@ static void apply_directory(const struct options *o, const char *callers, bool h
 
 static char **append_items(char **to, enum image_item kind)
 {
-    for (char *item = NULL; (item = next_item(kind, item));)
+    for (char *item = next_item(kind, NULL); item; item = next_item(kind, item))
         *to++ = item;
     return to;
 }

@@ -133,9 +133,14 @@ static void add_entry(struct scan *s, const struct pending *parent, const char *
 static void add_entries(struct scan *s, const struct pending *parent)
 {
     DIR *entries = fdopendir(open_in(s->root, parent->path));
-    for (const struct dirent *e; entries && (errno = 0, e = readdir(entries));)
+    while (entries) {
+        errno = 0;
+        const struct dirent *e = readdir(entries);
+        if (!e)
+            break;
         if (strcmp(e->d_name, ".") != 0 && strcmp(e->d_name, "..") != 0)
             add_entry(s, parent, e->d_name);
+    }
     if (!entries || errno)
         refuse_with_errno(parent->path);
     closedir(entries);
@@ -146,9 +151,10 @@ struct layout scan_root(handle_t root)
     struct scan s = {root, NULL, {build_allocate_zeroed(LINK_BUCKETS, sizeof(struct hash_link *)), LINK_BUCKETS, 0}};
     const struct file_attributes attributes = attributes_of(root, "/");
     struct erofs_inode *top = add_file(&s, NULL, "/", &attributes);
-    for (struct pending *p; (p = s.pending); free(p)) {
+    for (struct pending *p = s.pending; p; p = s.pending) {
         s.pending = p->next;
         add_entries(&s, p);
+        free(p);
     }
     for (struct hash_link *link = hash_after(&s.linked, NULL), *next; link; link = next) {
         next = hash_after(&s.linked, link);

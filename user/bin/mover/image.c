@@ -1,5 +1,6 @@
 /* The records of one image, in memory, in its file and in the stream of a direct move. */
 #include <base/crc32c.h>
+#include <base/try.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
@@ -53,8 +54,13 @@ void image_write(void)
     complete_header();
     const int fd = file_create(mover.number, IMAGE_SUFFIX);
     int error = store_write_all(fd, &mover.header, sizeof mover.header);
-    if (error || (error = store_write_all(fd, body, used)) || close(fd) != 0)
-        fail_with_errno(error ? error : errno, "write the checkpoint to " STORE_MOUNT);
+    if (!error)
+        error = store_write_all(fd, body, used);
+    if (error || close(fd) != 0) {
+        if (!error)
+            error = errno;
+        fail_with_errno(error, "write the checkpoint to " STORE_MOUNT);
+    }
 }
 
 static int order(const struct record *a, uint32_t kind, uint64_t owner)
@@ -90,7 +96,8 @@ static int sort_records(void)
     for (size_t at = 0; at < used; count++) {
         if (count % 1024 == 0)
             sorted = resize(sorted, (count + 1024) * sizeof(struct record *));
-        if (!(sorted[count] = image_record_at(body, used, &at)))
+        sorted[count] = image_record_at(body, used, &at);
+        if (!sorted[count])
             return EBADMSG;
     }
     qsort(sorted, count, sizeof(struct record *), compare);
@@ -100,10 +107,9 @@ static int sort_records(void)
 int image_read(uint64_t number)
 {
     image_clear();
-    int error = checkpoint_header_read(mover.task, number, &mover.header);
-    if (!error)
-        error = read_body(number);
-    return error ? error : sort_records();
+    TRY(checkpoint_header_read(mover.task, number, &mover.header));
+    TRY(read_body(number));
+    return sort_records();
 }
 
 void image_receive(void)

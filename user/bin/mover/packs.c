@@ -7,6 +7,7 @@
  * Nothing here has a checksum, because the image has the hash of each page. */
 #include <abi/roles.h>
 #include <base/assert.h>
+#include <base/try.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <idl/quotas.h>
@@ -43,7 +44,9 @@ static struct {
 
 static void write_bytes(const void *bytes, size_t count)
 {
-    const int error = count > own.room ? ENOSPC : store_write_all(own.fd, bytes, count);
+    int error = ENOSPC;
+    if (count <= own.room)
+        error = store_write_all(own.fd, bytes, count);
     own.room -= count;
     if (error)
         fail_with_errno(error, "write the checkpoint to " STORE_MOUNT);
@@ -149,13 +152,15 @@ static int read_lengths(struct pack *p)
     if (fstat(p->fd, &status) != 0)
         return errno;
     const uint64_t size = (uint64_t)status.st_size, word = sizeof p->blocks;
-    int error = size < word ? EBADMSG : file_read_at(p->fd, &p->blocks, word, size - word);
-    if (error || p->blocks >= size / word)
-        return error ? error : EBADMSG;
+    if (size < word)
+        return EBADMSG;
+    TRY(file_read_at(p->fd, &p->blocks, word, size - word));
+    if (p->blocks >= size / word)
+        return EBADMSG;
     const uint64_t lengths_at = size - word - p->blocks * word;
     p->lengths = resize(NULL, p->blocks * word);
     p->offsets = resize(NULL, p->blocks * sizeof *p->offsets);
-    error = file_read_at(p->fd, p->lengths, p->blocks * word, lengths_at);
+    int error = file_read_at(p->fd, p->lengths, p->blocks * word, lengths_at);
     for (uint32_t i = 0; !error && i < p->blocks; i++) {
         p->offsets[i] = end;
         end += p->lengths[i] & ~BLOCK_PLAIN;
@@ -190,12 +195,13 @@ static int read_block(uint32_t index, uint32_t block, char *pages)
     if (index >= mover.header.pack_count)
         return EBADMSG;
     struct pack *p = &packs[index];
-    int error = p->lengths ? 0 : pack_open(mover.header.packs[index], p);
-    if (error || block >= p->blocks)
-        return error ? error : EBADMSG;
+    if (!p->lengths)
+        TRY(pack_open(mover.header.packs[index], p));
+    if (block >= p->blocks)
+        return EBADMSG;
     const uint32_t length = p->lengths[block] & ~BLOCK_PLAIN;
     const bool is_plain = p->lengths[block] & BLOCK_PLAIN;
-    error = file_read_at(p->fd, is_plain ? pages : packed, length, p->offsets[block]);
+    int error = file_read_at(p->fd, is_plain ? pages : packed, length, p->offsets[block]);
     if (error || is_plain)
         return error;
     return LZ4_decompress_safe(packed, pages, (int)length, BLOCK_BYTES) > 0 ? 0 : EBADMSG;
@@ -225,7 +231,8 @@ const void *pack_page(uint32_t index, uint32_t slot)
     static uint64_t uses;
     struct cached *c = cache, *oldest = cache;
     for (; c < cache + CACHE_BLOCKS && !(c->used_at && c->index == index && c->block == slot / BLOCK_PAGES); c++)
-        oldest = c->used_at < oldest->used_at ? c : oldest;
+        if (c->used_at < oldest->used_at)
+            oldest = c;
     if (c == cache + CACHE_BLOCKS) {
         c = oldest;
         c->index = index;

@@ -78,7 +78,7 @@ static bool is_intact(uint32_t pack, uint64_t parts)
     static struct map seen;
     struct walk w = {0};
     map_clear(&seen);
-    for (const struct page *p; (p = next_page(&w, ANY_OWNER));) {
+    for (const struct page *p = next_page(&w, ANY_OWNER); p; p = next_page(&w, ANY_OWNER)) {
         if (p->pack != pack || (p->slot / STRIPE_PAGES + pack) % parts != mover.number % parts ||
             map_get(&seen, p->slot, 0))
             continue;
@@ -105,8 +105,10 @@ static void adopt_packs(uint64_t packs_out[CHECKPOINT_PACKS])
     uint64_t live[CHECKPOINT_PACKS] = {0}, total = 0;
     uint32_t numbers[CHECKPOINT_PACKS] = {0};
     struct walk counting = {0}, adopting = {0};
-    for (const struct page *p; (p = next_page(&counting, ANY_OWNER)); total++)
+    for (const struct page *p = next_page(&counting, ANY_OWNER); p; p = next_page(&counting, ANY_OWNER)) {
         live[p->pack % CHECKPOINT_PACKS]++;
+        total++;
+    }
     for (uint32_t i = 0; i < mover.header.pack_count && own_pack < CHECKPOINT_PACKS - 1; i++) {
         const uint64_t slots = live[i] ? pack_slots(mover.header.packs[i]) : 0;
         if (!slots || 4 * live[i] < slots || !is_intact(i, parts_for(total)))
@@ -114,7 +116,7 @@ static void adopt_packs(uint64_t packs_out[CHECKPOINT_PACKS])
         packs_out[own_pack] = mover.header.packs[i];
         numbers[i] = ++own_pack;
     }
-    for (const struct page *p; (p = next_page(&adopting, ANY_OWNER));)
+    for (const struct page *p = next_page(&adopting, ANY_OWNER); p; p = next_page(&adopting, ANY_OWNER))
         if (numbers[p->pack % CHECKPOINT_PACKS])
             map_set(&stored, p->hash[0], p->hash[1],
                     (uint64_t)(numbers[p->pack % CHECKPOINT_PACKS] - 1) << 32 | (p->slot + 1));
@@ -204,7 +206,10 @@ uint64_t pages_save_process(handle_t process, uint64_t serial)
     uint64_t total = 0;
     map_set(&earlier, serial, NOT_A_PAGE, capture.final ? USED : COPIED);
     list.id = serial;
-    for (const uint8_t *bytes; (bytes = batch_read(process, &b, !capture.final)); total += b.count) {
+    for (;; total += b.count) {
+        const uint8_t *bytes = batch_read(process, &b, !capture.final);
+        if (!bytes)
+            break;
         for (const uint64_t *e = b.entries; e < b.entries + b.count; e++) {
             if (*e & PAGE_UNCHANGED) {
                 list_add(copied_earlier(serial, *e - PAGE_UNCHANGED));

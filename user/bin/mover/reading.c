@@ -67,9 +67,12 @@ uint64_t memory_each_page(handle_t memory, uint64_t offset, uint64_t end, page_v
         return cache_each_page(memory, offset, end, visit);
     struct page_batch b = {.next = offset, .end = end};
     uint64_t total = 0;
-    for (const uint8_t *pages; (pages = batch_read(memory, &b, !capture.final)); total += b.count)
+    for (const uint8_t *pages = batch_read(memory, &b, !capture.final); pages;
+         pages = batch_read(memory, &b, !capture.final)) {
         for (uint32_t i = 0; i < b.count; i++)
             visit(b.entries[i], pages + i * PAGE_BYTES);
+        total += b.count;
+    }
     return total;
 }
 

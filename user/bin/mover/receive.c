@@ -133,7 +133,10 @@ void received_load(uint64_t id, page_sink *sink, handle_t to)
 {
     const uint64_t base = map_get(&extents, id, 0);
     struct page_batch b = {.next = base, .end = map_get(&extents, id, 1)};
-    for (const uint8_t *pages; (pages = batch_read(process_of(OBJECTS_SPACE), &b, false)) && b.count;) {
+    for (;;) {
+        const uint8_t *pages = batch_read(process_of(OBJECTS_SPACE), &b, false);
+        if (!pages || !b.count)
+            break;
         discard(OBJECTS_SPACE, b.entries[0], b.next);
         for (uint32_t i = 0; i < b.count; i++)
             must(sink(to, b.entries[i] - base, pages + i * PAGE_BYTES, 1), "restore the task's memory and files");

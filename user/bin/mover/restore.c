@@ -63,7 +63,8 @@ static bool restore_member(const struct saved_member *saved)
     map_set(&members, m.serial, 0, serial);
     if (budget)
         restored_set(record_of(saved)->owner, budget);
-    task_budget = m.is_first ? budget : task_budget;
+    if (m.is_first)
+        task_budget = budget;
     return true;
 }
 
@@ -123,7 +124,9 @@ static handle_t memory_for(const struct memory_record *m)
 {
     if (m->role == MEMORY_OF_DATA)
         return data_memory_restore(m->object.serial, mover.journaled ? mover.base : 0);
-    return m->role == MEMORY_OF_NODE ? node_memory(m->object.serial) : restore_memory(m);
+    if (m->role == MEMORY_OF_NODE)
+        return node_memory(m->object.serial);
+    return restore_memory(m);
 }
 
 static void restore_objects(void)

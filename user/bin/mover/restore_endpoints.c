@@ -54,8 +54,11 @@ static void bind_socket(handle_t socket, const struct saved_socket *s)
 {
     if (s->listens)
         (void)socket_set(socket, DEADLINE_NEVER, SOCKET_REUSE_ADDRESS, true);
-    err_t err = listener_follows_node(s) ? socket_bind(socket, DEADLINE_NEVER, own_ipv4(), s->local.port)
-                                         : socket_bind_to(socket, DEADLINE_NEVER, &s->local, sizeof s->local);
+    err_t err;
+    if (listener_follows_node(s))
+        err = socket_bind(socket, DEADLINE_NEVER, own_ipv4(), s->local.port);
+    else
+        err = socket_bind_to(socket, DEADLINE_NEVER, &s->local, sizeof s->local);
     if (!err && s->listens)
         err = socket_listen(socket, DEADLINE_NEVER, s->backlog);
     if (err && s->family != SOCKET_UNIX)
@@ -113,10 +116,11 @@ static void restore_set(const struct saved_set *saved)
     IMAGE_EACH (const struct saved_watch, watches, RECORD_SET_WATCHES, record_of(saved)->owner) {
         for (const struct saved_watch *w = watches; w < watches + record_of(watches)->bytes / sizeof *w; w++) {
             const handle_t file = (handle_t)map_get(&by_badge, endpoint->server, w->badge);
-            const err_t err =
+            err_t err =
                 file_watch(file, DEADLINE_NEVER, WATCH_ADD, saved->token, w->key, w->events, w->data, NULL, NULL);
-            must(err ? err : server_load(set, (enum saved_kind)SAVED_WATCHES, 0, w, sizeof *w, HANDLE_NONE, NULL, NULL),
-                 "restore an epoll instance");
+            if (!err)
+                err = server_load(set, (enum saved_kind)SAVED_WATCHES, 0, w, sizeof *w, HANDLE_NONE, NULL, NULL);
+            must(err, "restore an epoll instance");
         }
     }
 }

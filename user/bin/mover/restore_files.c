@@ -96,7 +96,9 @@ static char *path_of_id(uint64_t id, char path[SAVED_PATH_BYTES])
 static err_t write_to_file(handle_t file, uint64_t at, const void *bytes, uint32_t pages)
 {
     static struct os_memory lent;
-    err_t err = lent.at ? E_OK : os_memory_create(IPC_LENT_MAX, 0, &lent);
+    err_t err = E_OK;
+    if (!lent.at)
+        err = os_memory_create(IPC_LENT_MAX, 0, &lent);
     uint32_t written = 0;
     const uint64_t end = file_bytes < at + pages * PAGE_BYTES ? file_bytes : at + pages * PAGE_BYTES;
     for (uint64_t done = at; !err && done < end; done += written) {
@@ -128,8 +130,11 @@ static err_t create_node(const struct saved_node *node, const char *path)
     if (map_get(&first_names, node->id, 0))
         return names_link(names(), DEADLINE_NEVER, path_of_id(node->id, first), path);
     temporary_path(node->id, first);
-    if (map_get(&inputs, node->id, 0))
-        return strcmp(first, path) == 0 ? E_OK : names_rename(names(), DEADLINE_NEVER, first, path);
+    if (map_get(&inputs, node->id, 0)) {
+        if (strcmp(first, path) == 0)
+            return E_OK;
+        return names_rename(names(), DEADLINE_NEVER, first, path);
+    }
     switch (node->attributes.kind) {
     case FILE_REGULAR:
         return create_file(path, ID_NODE + node->id, node->attributes.bytes);
@@ -146,7 +151,7 @@ static err_t create_node(const struct saved_node *node, const char *path)
 /* Others may have made them on the old node. */
 static void create_parents(char *path)
 {
-    for (char *slash = path; (slash = strchr(slash + 1, '/'));) {
+    for (char *slash = strchr(path + 1, '/'); slash; slash = strchr(slash + 1, '/')) {
         *slash = 0;
         (void)names_mkdir(names(), DEADLINE_NEVER, 0755, path);
         *slash = '/';
@@ -221,7 +226,7 @@ static void restore_node(size_t index)
 static int depth_of(const char *path)
 {
     int depth = path[0] ? 0 : SAVED_PATH_BYTES;
-    while ((path = strchr(path, '/')))
+    for (path = strchr(path, '/'); path; path = strchr(path, '/'))
         path++, depth++;
     return depth;
 }
@@ -451,7 +456,9 @@ handle_t file_restore(const struct endpoint_record *endpoint, const struct saved
     case SAVED_AS_PIPE:
         return open_pipe(saved);
     case SAVED_AS_COUNTER:
-        return saved->counter_type == COUNTER_INOTIFY ? queue_restore(saved) : open_counter(*saved);
+        if (saved->counter_type == COUNTER_INOTIFY)
+            return queue_restore(saved);
+        return open_counter(*saved);
     case SAVED_AS_INODE:
         return restored(id); /* data_files_restore() has opened it */
     default:

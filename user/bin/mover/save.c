@@ -65,7 +65,8 @@ static void freeze(bool frozen)
 {
     must(control_freeze(mover.control, DEADLINE_NEVER, frozen), "freeze the task");
     is_frozen = frozen;
-    frozen_at = frozen ? now_ns() : frozen_at;
+    if (frozen)
+        frozen_at = now_ns();
 }
 
 static uint64_t task_cpu_ns(void)
@@ -195,7 +196,8 @@ static bool find_processes(void)
             map_set(&capture.present, info.serial, 0, OBJECT_BUDGET);
         }
         children += usage.children;
-        members += a.related && !m->is_first;
+        if (a.related && !m->is_first)
+            members++;
         known &= !m->process || map_get(&capture.present, m->process, OBJECT_PROCESS);
         IMAGE_ADD(RECORD_MEMBER, info.serial, m);
         if (m->is_first && !budget)
@@ -271,7 +273,10 @@ static bool stop_threads(void)
     for (const struct process *p = processes; p < processes + process_count; p++) {
         struct captured_thread t;
         err_t err;
-        for (uint64_t n = 0; !(err = kernel(OP_CAPTURE_THREAD, p->handle, n, (uint64_t)&t, 0).err); n++) {
+        for (uint64_t n = 0;; n++) {
+            err = kernel(OP_CAPTURE_THREAD, p->handle, n, (uint64_t)&t, 0).err;
+            if (err)
+                break;
             const char *obstacle = stop_thread(p->handle, n, &t);
             if (obstacle && obstacle[0])
                 refuse("%s", obstacle);
@@ -357,7 +362,8 @@ static void thaw(void)
     EACH_OBJECT (o) {
         if (o->info.type != OBJECT_MEMORY && o->copy)
             os_handle_close(o->copy);
-        o->copy = o->info.type == OBJECT_MEMORY ? o->copy : HANDLE_NONE;
+        if (o->info.type != OBJECT_MEMORY)
+            o->copy = HANDLE_NONE;
     }
     if (throttle)
         give_slice();
@@ -387,7 +393,9 @@ static void prepare_files(void)
     struct task_mark mark;
     must(kernel(OP_CAPTURE_MARK, budget, (uint64_t)&mark, false, 0).err, "read the task's journal");
     checkpoint_path(mover.task, 0, NULL, directory);
-    const int error = mover.base || mark.journal ? 0 : store_remove_tree(directory);
+    int error = 0;
+    if (!mover.base && !mark.journal)
+        error = store_remove_tree(directory);
     if (error)
         fail_with_errno(error, "remove old checkpoints");
     mover.has_files = true;

@@ -170,8 +170,11 @@ static void check_spilled(const struct saved_node *node, uint64_t *total)
     uint64_t bytes;
     must(scratch_spilled(server_for(TO_NAMES, OWNER_ADMIN), DEADLINE_NEVER, node->id, &bytes),
          "read a file of the task");
-    if (bytes && (*total += bytes) / PAGE_BYTES > (uint64_t)sysconf(_SC_PHYS_PAGES) / MEMORY_SHARE)
-        fail(MOVER_FAILED, "its scratch files are too large to pass through memory");
+    if (bytes) {
+        *total += bytes;
+        if (*total / PAGE_BYTES > (uint64_t)sysconf(_SC_PHYS_PAGES) / MEMORY_SHARE)
+            fail(MOVER_FAILED, "its scratch files are too large to pass through memory");
+    }
 }
 
 void nodes_save(bool with_records, bool with_contents)
@@ -246,7 +249,8 @@ static void save_socket(const struct object *o)
         do
             image_add(RECORD_MESSAGE, o->id, message.record, message.bytes);
         while (server_save(o->copy, SAVED_MESSAGE, number, message.next, &message));
-        if (mover.level >= LEVEL_LINUX_STATE && server_save(o->copy, (enum saved_kind)SAVED_SENDER, number, 0, &message))
+        if (mover.level >= LEVEL_LINUX_STATE &&
+            server_save(o->copy, (enum saved_kind)SAVED_SENDER, number, 0, &message))
             image_add(RECORD_SENDER, o->id, message.record, message.bytes);
     }
 }
@@ -331,7 +335,7 @@ void endpoints_save(void)
     EACH_OBJECT (o)
         if (is_live_endpoint(o))
             save_endpoint(o);
-    for (const struct map_entry *e = NULL; (e = map_after(&pipe_ends, e));)
+    for (const struct map_entry *e = map_after(&pipe_ends, NULL); e; e = map_after(&pipe_ends, e))
         if (e->value && e->value != map_get(&pipe_ends_found, e->key[0], 0))
             try_again("has a pipe that leads out of the task");
 }

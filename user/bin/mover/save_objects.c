@@ -120,7 +120,8 @@ static void save_regions(handle_t process, uint64_t serial)
                                            ? kernel(OP_CAPTURE_REGION, process, r.start, (uint64_t)&again, true)
                                            : (struct sys_result){.value = o->copy};
         o->copy = found(copy) ? (handle_t)copy.value : HANDLE_NONE;
-        o->role = r.pinned ? MEMORY_PINNED : o->role;
+        if (r.pinned)
+            o->role = MEMORY_PINNED;
         o->has_live_view |= !(r.flags & VM_PRIVATE) && (r.allowed || r.flags & VM_WRITE); /* else it is program text */
         add_view(o, &r);
     }

@@ -142,7 +142,10 @@ uint64_t send_process(handle_t process, uint64_t serial)
         .next = PAGE_BYTES, .end = PAGE_BATCH_END, .only_changed = s->round ? LIST_CHANGES : LIST_ALL};
     uint64_t listed = 0, absent_bytes = 0;
     s->is_process = true;
-    for (const uint8_t *page; (page = batch_read(process, &b, !capture.final));) {
+    for (;;) {
+        const uint8_t *page = batch_read(process, &b, !capture.final);
+        if (!page)
+            break;
         for (const uint64_t *e = b.entries; e < b.entries + b.count; e++) {
             if (*e & PAGE_GAP) {
                 const uint64_t at = *e - PAGE_GAP, end = *++e;

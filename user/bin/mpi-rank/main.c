@@ -131,8 +131,11 @@ static bool ends_unserved(pid_t child, int socket, int listener, int *status_out
     sigprocmask(SIG_BLOCK, &ends, &before);
     sigdelset(&before, SIGCHLD);
     sigaction(SIGCHLD, &(struct sigaction){.sa_handler = interrupt_poll}, NULL);
-    while ((ended = waitpid(child, status_out, WNOHANG)) == 0 && ppoll(sockets, 2, NULL, &before) < 0 && errno == EINTR)
-        continue;
+    for (;;) {
+        ended = waitpid(child, status_out, WNOHANG);
+        if (ended != 0 || ppoll(sockets, 2, NULL, &before) >= 0 || errno != EINTR)
+            break;
+    }
     signal(SIGCHLD, SIG_DFL);
     sigprocmask(SIG_SETMASK, &before, NULL);
     return ended == child;
@@ -144,9 +147,12 @@ static void start_threads(struct pmi *p, const char *program)
     sigset_t all;
     sigfillset(&all);
     pthread_sigmask(SIG_SETMASK, &all, &all); /* the threads begin with no signal */
-    if ((errno = pthread_create(&thread, NULL, pmi_thread, p)) ||
-        (errno = pthread_create(&thread, NULL, pmix_serve, NULL)) ||
-        (errno = pthread_create(&thread, NULL, signal_thread, NULL)))
+    errno = pthread_create(&thread, NULL, pmi_thread, p);
+    if (!errno)
+        errno = pthread_create(&thread, NULL, pmix_serve, NULL);
+    if (!errno)
+        errno = pthread_create(&thread, NULL, signal_thread, NULL);
+    if (errno)
         err(126, "%s", program);
     pthread_sigmask(SIG_SETMASK, &all, NULL);
     mask_ended_rank(SIG_BLOCK);

@@ -14,7 +14,10 @@
 static bool field(const char *line, const char *key, char *to, size_t capacity)
 {
     const size_t key_length = strlen(key);
-    for (size_t length; *(line += strspn(line, " \n")); line += length) {
+    for (size_t length;; line += length) {
+        line += strspn(line, " \n");
+        if (!*line)
+            break;
         length = strcspn(line, " \n");
         if (strncmp(line, key, key_length) == 0 && line[key_length] == '=')
             return (size_t)snprintf(to, capacity, "%.*s", (int)(length - key_length - 1), line + key_length + 1) <

@@ -152,7 +152,9 @@ void *pmix_serve(void *unused)
         const int client = accept_own_user(listener, NULL, NULL);
         if (client < 0 && errno == ECONNABORTED)
             continue;
-        if (client < 0 || (errno = pthread_create(&thread, NULL, serve_connection, (void *)(intptr_t)client))) {
+        if (client >= 0)
+            errno = pthread_create(&thread, NULL, serve_connection, (void *)(intptr_t)client);
+        if (client < 0 || errno) {
             warn("rank %u cannot start further programs of Open MPI", rank->world.rank);
             close(client);
             close(listener);

@@ -60,7 +60,8 @@ static enum channel_kind answer_request(const struct world *w, const char *if_en
 static void *answer_requests(void *world)
 {
     while (server.unfinished_ranks)
-        server.unfinished_ranks -= answer_request(world, "the node's PMIx server has ended") == CHANNEL_FINALIZED;
+        if (answer_request(world, "the node's PMIx server has ended") == CHANNEL_FINALIZED)
+            server.unfinished_ranks--;
     return NULL;
 }
 
@@ -71,7 +72,8 @@ static void add_node(uint32_t node)
     for (uint32_t i = 0; i < server.node_count; i++)
         if (server.nodes[i] == node)
             return;
-    if (!(server.nodes = realloc(server.nodes, (server.node_count + 1) * sizeof *server.nodes)))
+    server.nodes = realloc(server.nodes, (server.node_count + 1) * sizeof *server.nodes);
+    if (!server.nodes)
         err(1, "PMIx");
     server.nodes[server.node_count++] = node;
 }
@@ -132,7 +134,10 @@ static _Noreturn void become_server(const struct world *w, char *const *words, c
 static void start_server(const struct world *w, char *const *words, char *ranks)
 {
     int ends[2];
-    if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) != 0 || (server.process = fork()) < 0)
+    if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) != 0)
+        err(1, "cannot start the PMIx server");
+    server.process = fork();
+    if (server.process < 0)
         err(1, "cannot start the PMIx server");
     if (server.process == 0)
         become_server(w, words, ranks, ends[1]);
@@ -141,7 +146,8 @@ static void start_server(const struct world *w, char *const *words, char *ranks)
     while (answer_request(w, "the PMIx server did not start. It needs an image with libpmix 4.2 or later; without one, "
                              "start this program with mpirun") != CHANNEL_LISTENING)
         continue;
-    if ((errno = pthread_create(&server.thread, NULL, answer_requests, (void *)w)))
+    errno = pthread_create(&server.thread, NULL, answer_requests, (void *)w);
+    if (errno)
         err(1, "PMIx");
 }
 

@@ -57,10 +57,11 @@ static void await_all(const struct world *w, const char *barrier, uint32_t parti
 {
     key_name name;
     err_t err;
-    while ((err = shoal_barrier(shoal_cluster(), deadline, name_of(w, barrier, "", name), parties)) ==
-               E_NOT_DELIVERED &&
-           repeats(w, err, deadline))
-        continue;
+    for (;;) {
+        err = shoal_barrier(shoal_cluster(), deadline, name_of(w, barrier, "", name), parties);
+        if (err != E_NOT_DELIVERED || !repeats(w, err, deadline))
+            break;
+    }
     if (err)
         errx(STATUS_LOST, "rank %u gave up waiting for the others: %s", w->rank, shoal_error_text(err));
 }

@@ -21,10 +21,13 @@ uint32_t rank_of(struct variables all, uint32_t task, char scope_out[STACK_SCOPE
     if (element)
         snprintf(prefix, sizeof prefix, "element %.10s, ", element);
     *scope_out = 0;
-    if (rank)
+    if (rank) {
         snprintf(scope_out, STACK_SCOPE_BYTES, "%smpiexec", prefix);
-    else if (step && (rank = variable_in(all, "SLURM_PROCID")))
-        snprintf(scope_out, STACK_SCOPE_BYTES, "%sstep %.10s", prefix, step);
+    } else if (step) {
+        rank = variable_in(all, "SLURM_PROCID");
+        if (rank)
+            snprintf(scope_out, STACK_SCOPE_BYTES, "%sstep %.10s", prefix, step);
+    }
     return rank ? (uint32_t)strtoul(rank, NULL, 10) : task;
 }
 

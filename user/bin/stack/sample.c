@@ -7,6 +7,7 @@
  * 3. On a busy node, the kernel may end a pause before the reading does. What that pause has read is discarded, and its
  * threads are read again as in rule 2, at first one in each pause. */
 #include <abi/monitor.h>
+#include <base/try.h>
 #include <idl/sampling.h>
 #include <os/memory.h>
 #include <os/service.h>
@@ -83,7 +84,8 @@ static err_t copy_strings(void)
         return E_NOT_FOUND;
     if (s.argv_offset > s.envv_offset || s.envv_offset > s.cwd_offset || s.cwd_offset > 2 * STARTUP_ARGUMENTS_MAX)
         return E_CORRUPT;
-    if (!(sample.strings = calloc(s.cwd_offset + PATH_MAX + 1, 1)))
+    sample.strings = calloc(s.cwd_offset + PATH_MAX + 1, 1);
+    if (!sample.strings)
         return E_NO_MEMORY;
     (void)peek_some(STARTUP_VA, sample.strings, s.cwd_offset + PATH_MAX);
     sample.first_argument = sample.strings + s.argv_offset;
@@ -175,8 +177,12 @@ static void find_frames(struct copied_thread *t)
 static err_t pause_process(handle_t *root_out)
 {
     err_t err;
-    while ((err = sampling_pause(server(), DEADLINE_NEVER, sample.process.pid, root_out)) == E_AGAIN)
+    for (;;) {
+        err = sampling_pause(server(), DEADLINE_NEVER, sample.process.pid, root_out);
+        if (err != E_AGAIN)
+            break;
         usleep(TURN_POLL_US); /* another `job stack` is reading it */
+    }
     paused_at = os_deadline_ms(0);
     return err;
 }
@@ -247,7 +253,8 @@ static err_t read_large_stacks(void)
             complain("it continued before its stacks were read, so they may be wrong");
             return E_OK;
         }
-        next = err ? first : next;
+        if (err)
+            next = first;
         if (next < sample.thread_count)
             usleep(UNWINDING_MS * 1000);
     }
@@ -262,10 +269,11 @@ err_t sample_take(bool counts_idle)
                                          .open = object_open,
                                          .read_code = peek};
     handle_t root = HANDLE_NONE;
-    err_t err = pause_process(&root);
-    if (err)
-        return err;
-    if (!(err = copy_strings()) && !(err = copy_threads(counts_idle)))
+    TRY(pause_process(&root));
+    err_t err = copy_strings();
+    if (!err)
+        err = copy_threads(counts_idle);
+    if (!err)
         objects_list(&space);
     err = resume_process(err);
     shoal_root_join(root);

@@ -175,7 +175,11 @@ static void visit_entries(const struct file *f)
         }
     }
     DIR *directory = opendir(f->path);
-    for (const struct dirent *found; directory && (errno = 0, found = readdir(directory));) {
+    while (directory) {
+        errno = 0;
+        const struct dirent *found = readdir(directory);
+        if (!found)
+            break;
         char *path;
         if (strcmp(found->d_name, ".") == 0 || strcmp(found->d_name, "..") == 0)
             continue;

@@ -28,7 +28,7 @@ void names_add_lines(struct names *names, const char *file)
     while (in && getdelim(&text, &capacity, 0, in) > 0) {
         const size_t mark_bytes = strlen(BYTE_ORDER_MARK);
         char *rest = text + (strncmp(text, BYTE_ORDER_MARK, mark_bytes) == 0 ? mark_bytes : 0);
-        for (char *line; (line = strsep(&rest, "\n"));) {
+        for (char *line = strsep(&rest, "\n"); line; line = strsep(&rest, "\n")) {
             if (*line && line[strlen(line) - 1] == '\r')
                 line[strlen(line) - 1] = 0;
             if (*line)

@@ -120,7 +120,9 @@ static bool take_option(struct cli_parser *p, const struct cli_option *o, const 
     if ((*at)[1])
         return store(p, o, *++*at);
     const bool is_other = !o->name && !o->letter;
-    return is_other ? store(p, o, "") : cli_fail(p, "%s needs a value", p->option);
+    if (is_other)
+        return store(p, o, "");
+    return cli_fail(p, "%s needs a value", p->option);
 }
 
 static bool take_name(struct cli_parser *p, const struct cli_option *table, char *const **at)

@@ -71,8 +71,10 @@ uint64_t deadline_in(const struct control *c, uint64_t ms)
 err_t scheduler_open(struct control *c, uint64_t deadline)
 {
     struct cluster_status status;
-    if (c->scheduler || !c->cluster)
-        return c->scheduler ? E_OK : E_NO_RIGHT;
+    if (c->scheduler)
+        return E_OK;
+    if (!c->cluster)
+        return E_NO_RIGHT;
     if (!shoal_cluster_status(c->cluster, DEADLINE_NEVER, &status) && !status.quorum)
         deadline = deadline_in(c, status.cluster_name[0] ? NO_QUORUM_MS : 0);
     return os_scheduler_connect(c->cluster, c->intent, deadline, &c->scheduler);
@@ -119,5 +121,7 @@ err_t scheduler_result(struct control *c, err_t err)
 
 err_t scheduler_refusal(struct control *c, const char *subject, const char *refusal)
 {
-    return refusal[0] ? control_fail(c, E_CONFLICT, "%s: %s", subject, refusal) : E_OK;
+    if (refusal[0])
+        return control_fail(c, E_CONFLICT, "%s: %s", subject, refusal);
+    return E_OK;
 }

@@ -1,3 +1,4 @@
+#include <base/try.h>
 #include <images/erofs.h>
 
 #include <string.h>
@@ -81,15 +82,15 @@ err_t erofs_open(struct erofs *fs)
     struct superblock super;
     struct file_attributes root;
     struct erofs_data entries;
-    err_t err = fetch(fs, SUPERBLOCK_AT, &super, sizeof super);
-    if (err || super.magic != MAGIC)
-        return err ? err : E_CORRUPT;
+    TRY(fetch(fs, SUPERBLOCK_AT, &super, sizeof super));
+    if (super.magic != MAGIC)
+        return E_CORRUPT;
     if (super.block_bits != BLOCK_BITS || super.incompatible_features & ~ZERO_PADDING)
         return E_NOT_SUPPORTED;
     fs->inodes_at = (uint64_t)super.inodes_block << BLOCK_BITS;
     fs->root = super.root;
     fs->built_ns = super.built_s * NS_PER_S + super.built_ns;
-    err = erofs_inode(fs, fs->root, &root, &entries);
+    err_t err = erofs_inode(fs, fs->root, &root, &entries);
     return err || root.kind == FILE_DIRECTORY ? err : E_CORRUPT;
 }
 
@@ -100,9 +101,9 @@ static err_t read_inode(const struct erofs *fs, uint64_t number, struct extended
 {
     struct compact_inode c;
     uint64_t at = fs->inodes_at + number * SLOT_BYTES;
-    err_t err = number < fs->bytes / SLOT_BYTES ? fetch(fs, at, &c, sizeof c) : E_CORRUPT;
-    if (err)
-        return err;
+    if (number >= fs->bytes / SLOT_BYTES)
+        return E_CORRUPT;
+    TRY(fetch(fs, at, &c, sizeof c));
     *end_out = at + (c.format & FORMAT_EXTENDED ? sizeof *inode : sizeof c);
     if (c.format & FORMAT_EXTENDED)
         return fetch(fs, at, inode, sizeof *inode);
@@ -143,9 +144,7 @@ err_t erofs_inode(const struct erofs *fs, uint64_t number, struct file_attribute
         [8] = FILE_REGULAR, [10] = FILE_SYMLINK, [12] = FILE_SOCKET};
     struct extended_inode inode;
     uint64_t end;
-    err_t err = read_inode(fs, number, &inode, &end);
-    if (err)
-        return err;
+    TRY(read_inode(fs, number, &inode, &end));
     uint32_t kind = kinds[inode.mode >> 12];
     uint64_t time_ns = inode.modified_s * NS_PER_S + inode.modified_ns;
     if (kind != FILE_REGULAR && kind != FILE_DIRECTORY && kind != FILE_SYMLINK)
@@ -161,7 +160,9 @@ err_t erofs_inode(const struct erofs *fs, uint64_t number, struct file_attribute
                                                .accessed_ns = time_ns,
                                                .modified_ns = time_ns,
                                                .changed_ns = time_ns};
-    return kind ? locate_data(fs, &inode, end, data_out) : E_CORRUPT;
+    if (!kind)
+        return E_CORRUPT;
+    return locate_data(fs, &inode, end, data_out);
 }
 
 /* ---- data ---- */
@@ -178,7 +179,8 @@ err_t erofs_read(const struct erofs *fs, const struct erofs_data *data, uint64_t
     err_t err = offset <= data->bytes && bytes <= data->bytes - offset ? E_OK : E_RANGE;
     for (uint64_t done = 0, position, part; !err && done < bytes; done += part) {
         part = erofs_extent(data, offset + done, &position);
-        part = part < bytes - done ? part : bytes - done;
+        if (part >= bytes - done)
+            part = bytes - done;
         err = fetch(fs, position, (uint8_t *)to + done, part);
     }
     return err;
@@ -186,9 +188,9 @@ err_t erofs_read(const struct erofs *fs, const struct erofs_data *data, uint64_t
 
 err_t erofs_readlink(const struct erofs *fs, const struct erofs_data *link, char target_out[EROFS_LINK_MAX + 1])
 {
-    err_t err = link->bytes <= EROFS_LINK_MAX ? erofs_read(fs, link, 0, target_out, link->bytes) : E_TOO_LONG;
-    if (err)
-        return err;
+    if (link->bytes > EROFS_LINK_MAX)
+        return E_TOO_LONG;
+    TRY(erofs_read(fs, link, 0, target_out, link->bytes));
     target_out[link->bytes] = 0;
     return link->bytes && strlen(target_out) == link->bytes ? E_OK : E_CORRUPT;
 }
@@ -206,10 +208,12 @@ static err_t add_xattr(const struct erofs *fs, struct stored_xattr x, uint64_t n
     memcpy(name, XATTR_PREFIX, sizeof XATTR_PREFIX);
     name[name_bytes - 1] = 0;
     *used += bytes;
-    const err_t err = fetch(fs, name_at, name + strlen(XATTR_PREFIX), x.name_bytes);
-    if (err || !x.name_bytes || strlen(name) != name_bytes - 1)
-        return err ? err : E_CORRUPT;
-    return x.value_bytes ? fetch(fs, name_at + x.name_bytes, name + name_bytes, x.value_bytes) : E_OK;
+    TRY(fetch(fs, name_at, name + strlen(XATTR_PREFIX), x.name_bytes));
+    if (!x.name_bytes || strlen(name) != name_bytes - 1)
+        return E_CORRUPT;
+    if (x.value_bytes)
+        return fetch(fs, name_at + x.name_bytes, name + name_bytes, x.value_bytes);
+    return E_OK;
 }
 
 err_t erofs_xattrs(const struct erofs *fs, const struct erofs_data *file, char set_out[XATTR_SET_MAX],
@@ -218,14 +222,22 @@ err_t erofs_xattrs(const struct erofs *fs, const struct erofs_data *file, char s
     struct xattr_header header = {0};
     uint64_t at = file->tail_at - file->xattr_bytes;
     *bytes_out = 0;
-    err_t err = file->xattr_bytes ? fetch(fs, at, &header, sizeof header) : E_OK;
+    err_t err = E_OK;
+    if (file->xattr_bytes)
+        err = fetch(fs, at, &header, sizeof header);
     if (!err && header.shared_count)
         return E_NOT_SUPPORTED;
     at += sizeof header;
-    for (struct stored_xattr x; !err && at < file->tail_at && !(err = fetch(fs, at, &x, sizeof x));) {
+    for (struct stored_xattr x; !err && at < file->tail_at;) {
+        err = fetch(fs, at, &x, sizeof x);
+        if (err)
+            break;
         const uint64_t name_at = at + sizeof x;
         at = name_at + ((x.name_bytes + x.value_bytes + 3u) & ~3u);
-        err = at <= file->tail_at ? add_xattr(fs, x, name_at, set_out, bytes_out) : E_CORRUPT;
+        if (at <= file->tail_at)
+            err = add_xattr(fs, x, name_at, set_out, bytes_out);
+        else
+            err = E_CORRUPT;
     }
     return err;
 }
@@ -281,9 +293,8 @@ static err_t find_block(const struct erofs *fs, const struct erofs_data *directo
     uint64_t low = 0;
     for (uint64_t high = block_count(directory); high - low > 1;) {
         uint64_t middle = low + (high - low) / 2;
-        err_t err = block_open(fs, directory, middle, b);
-        if (err || (err = block_entry(b, 0, &first)))
-            return err;
+        TRY(block_open(fs, directory, middle, b));
+        TRY(block_entry(b, 0, &first));
         *(strcmp(first.name, name) <= 0 ? &low : &high) = middle;
     }
     return block_open(fs, directory, low, b);
@@ -293,13 +304,12 @@ err_t erofs_lookup(const struct erofs *fs, const struct erofs_data *directory, c
 {
     struct directory_block b;
     struct erofs_entry entry;
-    err_t err = directory->bytes ? find_block(fs, directory, name, &b) : E_NO_ENTRY;
-    if (err)
-        return err;
+    if (!directory->bytes)
+        return E_NO_ENTRY;
+    TRY(find_block(fs, directory, name, &b));
     for (uint32_t low = 0, high = b.count; low < high;) {
         uint32_t middle = (low + high) / 2;
-        if ((err = block_entry(&b, middle, &entry)))
-            return err;
+        TRY(block_entry(&b, middle, &entry));
         int order = strcmp(entry.name, name);
         if (order == 0) {
             *inode_out = entry.inode;
@@ -325,7 +335,9 @@ err_t erofs_next(const struct erofs *fs, const struct erofs_data *directory, uin
             *position += BLOCK_BYTES - index;
             continue;
         }
-        if (err || (err = block_entry(&b, index, entry_out)))
+        if (!err)
+            err = block_entry(&b, index, entry_out);
+        if (err)
             return err;
         ++*position;
         if (strcmp(entry_out->name, ".") != 0 && strcmp(entry_out->name, "..") != 0)

@@ -15,7 +15,8 @@ const char *image_environment_open(uint32_t account, const char *name, uint32_t 
         const int error = image_resolve(account, name, hash, NULL);
         if (error)
             return image_store_error(error);
-        if ((err = image_reach_server(&service, &names)))
+        err = image_reach_server(&service, &names);
+        if (err)
             break;
         err = images_environment(service, DEADLINE_NEVER, notices_out != NULL, hash, names, notices_out, root_out);
         os_handle_close(service);

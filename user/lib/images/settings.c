@@ -1,6 +1,7 @@
 #include <images/settings.h>
 
 #include <abi/mounts.h>
+#include <base/try.h>
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -20,11 +21,13 @@ int image_read_at(int fd, uint64_t offset, void *to, size_t bytes)
 static int read_from(int fd, struct image_settings *settings)
 {
     struct image_header header;
-    const int error = image_read_at(fd, 0, &header, sizeof header);
-    if (error || header.config_bytes > IMAGE_CONFIG_BYTES_MAX)
-        return error ? error : EBADMSG;
+    TRY(image_read_at(fd, 0, &header, sizeof header));
+    if (header.config_bytes > IMAGE_CONFIG_BYTES_MAX)
+        return EBADMSG;
     *settings = (struct image_settings){calloc(1, header.config_bytes + 1), header.config_bytes};
-    return settings->text ? image_read_at(fd, sizeof header, settings->text, settings->bytes) : ENOMEM;
+    if (!settings->text)
+        return ENOMEM;
+    return image_read_at(fd, sizeof header, settings->text, settings->bytes);
 }
 
 int image_settings_read(uint32_t user, const char *hash, struct image_settings *settings_out)
@@ -33,8 +36,11 @@ int image_settings_read(uint32_t user, const char *hash, struct image_settings *
     *settings_out = (struct image_settings){0};
     int error = image_locate(user, hash, &store);
     const int fd = error ? -1 : image_open(store, hash);
-    if (fd < 0)
-        return error ? error : errno;
+    if (fd < 0) {
+        if (error)
+            return error;
+        return errno;
+    }
     error = read_from(fd, settings_out);
     close(fd);
     return error;
@@ -52,9 +58,13 @@ char *image_setting(const struct image_settings *settings, enum image_item kind,
 
 bool image_declares_data(const struct image_settings *settings)
 {
-    for (const char *path = NULL; (path = image_setting(settings, IMAGE_VOLUME, path));)
+    for (const char *path = NULL;;) {
+        path = image_setting(settings, IMAGE_VOLUME, path);
+        if (!path)
+            break;
         if (strcmp(path, MOUNT_DATA) == 0)
             return true;
+    }
     return false;
 }
 
@@ -72,7 +82,7 @@ bool image_chooses_program(const struct image_settings *settings, bool has_words
 const char *image_next_lost_volume(const struct image_settings *settings, const struct sched_volume *given,
                                    uint32_t count, const char *path)
 {
-    while ((path = image_setting(settings, IMAGE_VOLUME, path))) {
+    for (path = image_setting(settings, IMAGE_VOLUME, path); path; path = image_setting(settings, IMAGE_VOLUME, path)) {
         bool is_given = false, hides_data = false;
         for (uint32_t i = 0; i < count; i++) {
             is_given |= sched_path_is_under(path, given[i].target);

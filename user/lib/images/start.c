@@ -1,6 +1,7 @@
 #include <images/start.h>
 
 #include <abi/file.h>
+#include <base/try.h>
 #include <errno.h>
 #include <idl/images.h>
 #include <idl/names.h>
@@ -42,7 +43,7 @@ static char **make_command(const char *hash, enum image_start start, const struc
     while (words[count])
         count++;
     size_t capacity = count + OWN_WORDS_MAX;
-    for (const char *item = NULL; (item = next_item(spec, 0, item));)
+    for (const char *item = next_item(spec, 0, NULL); item; item = next_item(spec, 0, item))
         capacity += sched_item_tag(item) == SCHED_FILE ? 0 : 2;
     const char **command = calloc(capacity, sizeof *command), **at = command;
     if (!command)
@@ -57,10 +58,18 @@ static char **make_command(const char *hash, enum image_start start, const struc
     *at++ = "run";
     if (start != IMAGE_FRESH)
         *at++ = start == IMAGE_INHERITED ? "--inherit" : "--entrypoint=";
-    for (const char *variable = NULL; (variable = next_item(spec, SCHED_ENV, variable));)
+    for (const char *variable = NULL;;) {
+        variable = next_item(spec, SCHED_ENV, variable);
+        if (!variable)
+            break;
         at = add_option(at, "--env", variable);
-    for (const char *volume = NULL; (volume = next_item(spec, SCHED_VOLUME, volume));)
+    }
+    for (const char *volume = NULL;;) {
+        volume = next_item(spec, SCHED_VOLUME, volume);
+        if (!volume)
+            break;
         at = add_option(at, "--volume", volume);
+    }
     if (options.joins)
         *at++ = "--join";
     at = add_option(at, "--directory", options.directory);
@@ -122,7 +131,9 @@ int image_hold(uint32_t user, const char *name, image_hash hash_out, handle_t *h
     for (uint32_t tries = 0, store; tries < HOLD_TRIES; tries++) {
         const int error = image_resolve(user, name, hash_out, &store);
         const bool can_mount = !error && (store == OWNER_ADMIN || user == os_account());
-        const err_t err = can_mount ? image_mount(hash_out, hold_out) : E_IO;
+        err_t err = E_IO;
+        if (can_mount)
+            err = image_mount(hash_out, hold_out);
         if (err)
             *hold_out = HANDLE_NONE;
         if (err != E_NO_ENTRY) /* otherwise the name was replaced meanwhile */
@@ -134,11 +145,12 @@ int image_hold(uint32_t user, const char *name, image_hash hash_out, handle_t *h
 err_t image_own_store_make(uint32_t store)
 {
     handle_t names, service;
-    err_t err = image_reach_server(&service, &names);
-    if (err)
-        return err;
-    err = id_is_group(store) ? images_make_group_store(service, DEADLINE_NEVER, store, names)
-                             : images_make_store(service, DEADLINE_NEVER, names);
+    TRY(image_reach_server(&service, &names));
+    err_t err;
+    if (id_is_group(store))
+        err = images_make_group_store(service, DEADLINE_NEVER, store, names);
+    else
+        err = images_make_store(service, DEADLINE_NEVER, names);
     os_handle_close(service);
     os_handle_close(names);
     return err;

@@ -2,6 +2,7 @@
 #include <images/store.h>
 
 #include <base/crc32c.h>
+#include <base/try.h>
 #include <ctype.h>
 #include <dirent.h>
 #include <err.h>
@@ -100,7 +101,9 @@ int image_store_check(uint32_t store)
 {
     struct stat status;
     const int error = check_file(OWNER_ADMIN, "", S_IFDIR, &status);
-    return error || store == OWNER_ADMIN ? error : check_file(store, "", S_IFDIR, &status);
+    if (error || store == OWNER_ADMIN)
+        return error;
+    return check_file(store, "", S_IFDIR, &status);
 }
 
 /* The mode does not depend on the umask. */
@@ -115,9 +118,9 @@ static int make_directory(const char *path, mode_t mode)
 static int make_owned(const char *path, mode_t mode, uid_t user, gid_t group)
 {
     struct stat status;
-    const int error = make_directory(path, 0700);
-    if (error || lstat(path, &status) != 0)
-        return error ? error : errno;
+    TRY(make_directory(path, 0700));
+    if (lstat(path, &status) != 0)
+        return errno;
     if ((status.st_uid != user || status.st_gid != group) && lchown(path, user, group) != 0)
         return errno;
     return (status.st_mode & mode) == mode || chmod(path, mode) == 0 ? 0 : errno;
@@ -127,19 +130,27 @@ int image_store_make(uint32_t store)
 {
     char path[IMAGE_PATH_MAX];
     int error = make_directory(IMAGE_STORE, 0755);
-    if (error || (error = image_store_check(OWNER_ADMIN)) ||
-        (error = make_owned(IMAGE_STORE "/" UNFINISHED, UNFINISHED_MODE, OWNER_ADMIN, OWNER_ADMIN)))
+    if (!error)
+        error = image_store_check(OWNER_ADMIN);
+    if (!error)
+        error = make_owned(IMAGE_STORE "/" UNFINISHED, UNFINISHED_MODE, OWNER_ADMIN, OWNER_ADMIN);
+    if (error)
         return error;
-    if (store == OWNER_ADMIN || (error = make_directory(IMAGE_ACCOUNTS, 0711)))
+    if (store == OWNER_ADMIN)
         return error;
+    TRY(make_directory(IMAGE_ACCOUNTS, 0711));
     image_path(store, "", path);
-    return id_is_group(store) ? make_owned(path, 02770, OWNER_ADMIN, store) : make_owned(path, 0700, store, store);
+    if (id_is_group(store))
+        return make_owned(path, 02770, OWNER_ADMIN, store);
+    return make_owned(path, 0700, store, store);
 }
 
 static int check_image(uint32_t store, const char *hash, struct stat *status)
 {
-    const int error = image_is_hash(hash) ? image_store_check(store) : ENOENT;
-    return error ? error : check_file(store, hash, S_IFREG, status);
+    if (!image_is_hash(hash))
+        return ENOENT;
+    TRY(image_store_check(store));
+    return check_file(store, hash, S_IFREG, status);
 }
 
 int image_check(uint32_t store, const char *hash)
@@ -157,8 +168,10 @@ static int locate_in_groups(uint32_t user, const char *hash, uint32_t *store_out
         const int error = image_check(stores.ids[i], hash);
         if (error == ENOENT)
             continue;
-        if (error || !result)
-            return error ? error : EMLINK;
+        if (error)
+            return error;
+        if (!result)
+            return EMLINK;
         *store_out = stores.ids[i];
         result = 0;
     }
@@ -203,9 +216,15 @@ static int each_entry(uint32_t store, const char *folder, int (*visit)(const cha
     if (!entries)
         return errno == ENOENT ? 0 : errno;
     int error = 0;
-    for (const struct dirent *entry; !error && (errno = 0, entry = readdir(entries));)
+    while (!error) {
+        errno = 0;
+        const struct dirent *entry = readdir(entries);
+        if (!entry)
+            break;
         error = visit(entry->d_name, context);
-    error = error ? error : errno;
+    }
+    if (!error)
+        error = errno;
     closedir(entries);
     return error;
 }
@@ -222,10 +241,14 @@ static int list_entry(const char *entry, void *context)
     image_hash hash;
     if (image_is_hash(entry))
         return listing->visit(NULL, entry, listing->context);
-    int error = image_name_is_valid(entry) ? read_name(listing->store, entry, hash) : ENOENT;
+    int error = ENOENT;
+    if (image_name_is_valid(entry))
+        error = read_name(listing->store, entry, hash);
     if (error == ENOENT)
         return 0;
-    return error ? error : listing->visit(entry, hash, listing->context);
+    if (error)
+        return error;
+    return listing->visit(entry, hash, listing->context);
 }
 
 int image_each(uint32_t store, int (*visit)(const char *name, const char *hash, void *context), void *context)
@@ -253,28 +276,33 @@ static int resolve_in(uint32_t store, const char *name, image_hash hash_out)
 {
     char path[IMAGE_PATH_MAX];
     struct completion completion = {name, hash_out, 0};
-    int error = image_store_check(store);
-    if (error)
-        return error;
+    TRY(image_store_check(store));
     if (image_is_hash(name)) {
         image_path(store, strcpy(hash_out, name), path);
         return access(path, F_OK) == 0 ? 0 : errno;
     }
-    error = image_name_is_valid(name) ? read_name(store, name, hash_out) : ENOENT;
+    int error;
+    if (image_name_is_valid(name))
+        error = read_name(store, name, hash_out);
+    else
+        error = ENOENT;
     if (error != ENOENT || strlen(name) < IMAGE_SHORT_CHARS)
         return error;
-    error = each_entry(store, "", complete_hash, &completion);
-    if (error)
-        return error;
+    TRY(each_entry(store, "", complete_hash, &completion));
     return completion.matches == 1 ? 0 : ENOENT;
 }
 
 static int resolve_for(uint32_t user, const char *name, image_hash hash_out, uint32_t *store_out)
 {
     struct group_list stores;
-    if (strchr(name, IMAGE_GROUP_MARK))
-        return image_group_store(user, name, store_out) ? resolve_in(*store_out, name, hash_out) : ENOENT;
-    int error = user_is_account(user) ? resolve_in(*store_out = user, name, hash_out) : ENOENT;
+    if (strchr(name, IMAGE_GROUP_MARK)) {
+        if (!image_group_store(user, name, store_out))
+            return ENOENT;
+        return resolve_in(*store_out, name, hash_out);
+    }
+    int error = ENOENT;
+    if (user_is_account(user))
+        error = resolve_in(*store_out = user, name, hash_out);
     if (error == ENOENT)
         error = resolve_in(*store_out = OWNER_ADMIN, name, hash_out);
     if (error != ENOENT || strspn(name, "0123456789abcdef") < IMAGE_SHORT_CHARS)
@@ -528,8 +556,11 @@ static int sweep_image(const struct sweep *s, const char *hash, const char *path
     else if (flock(fd, LOCK_EX | LOCK_NB) != 0)
         error = errno;
     const bool is_used = s->is_used(hash, s->context); /* also if it is pinned, for the caller's report */
-    if (!error && !is_used && !(error = remove_file(path)))
-        error = remove_file(pin);
+    if (!error && !is_used) {
+        error = remove_file(path);
+        if (!error)
+            error = remove_file(pin);
+    }
     if (fd >= 0)
         close(fd);
     return error == EWOULDBLOCK ? 0 : error;

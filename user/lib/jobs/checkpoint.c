@@ -82,7 +82,9 @@ int checkpoint_collect(uint64_t task, uint64_t newest, uint64_t previous)
     if (!error && previous)
         error = checkpoint_header_read(task, previous, &kept[1]);
     checkpoint_path(task, 0, NULL, directory);
-    return error ? error : store_sweep(directory, is_needed, kept);
+    if (error)
+        return error;
+    return store_sweep(directory, is_needed, kept);
 }
 
 static bool holds_nothing(const char *path, void *may_return)
@@ -111,7 +113,9 @@ struct sweep {
 static int sweep_task(const char *directory, void *context)
 {
     uint32_t allocation = ((const struct sweep *)context)->unused_up_to(number_of(directory, NULL));
-    const int error = allocation ? store_sweep(directory, is_later, &allocation) : 0;
+    int error = 0;
+    if (allocation)
+        error = store_sweep(directory, is_later, &allocation);
     if (allocation && !error)
         (void)rmdir(directory); /* it stays if the task has run again */
     return error;

@@ -107,7 +107,9 @@ int frames_read_after(const char *path, struct history_position *position,
     const int fd = open(path, O_RDONLY);
     if (fd < 0 && errno != ENOENT)
         return errno;
-    const int error = fd < 0 ? 0 : scan_sequel(fd, &s);
+    int error = 0;
+    if (fd >= 0)
+        error = scan_sequel(fd, &s);
     if (fd >= 0)
         close(fd);
     return s.awaits_last && (!error || error == EBADMSG) ? ESTALE : error;
@@ -179,7 +181,10 @@ static bool find_copy(int fd, struct copy *copy)
         }
     }
     copy->frames = malloc((size_t)copy->status.st_size);
-    copy->error = copy->frames ? scan_file(fd, copy_frame, copy) : ENOMEM;
+    if (copy->frames)
+        copy->error = scan_file(fd, copy_frame, copy);
+    else
+        copy->error = ENOMEM;
     if (!copy->error || copy->error == EBADMSG)
         return true;
     free(copy->frames);
@@ -197,7 +202,9 @@ static int scan_copy(const struct copy *copy, int (*visit)(const struct frame *f
         at += frame_size(frame);
     }
     keep_copy(copy);
-    return error ? error : copy->error;
+    if (error)
+        return error;
+    return copy->error;
 }
 
 int frames_read(const char *path, int (*visit)(const struct frame *frame, void *context), void *context)
@@ -206,7 +213,11 @@ int frames_read(const char *path, int (*visit)(const struct frame *frame, void *
     const int fd = open(path, O_RDONLY);
     if (fd < 0)
         return errno == ENOENT ? 0 : errno;
-    const int error = find_copy(fd, &copy) ? scan_copy(&copy, visit, context) : scan_file(fd, visit, context);
+    int error;
+    if (find_copy(fd, &copy))
+        error = scan_copy(&copy, visit, context);
+    else
+        error = scan_file(fd, visit, context);
     close(fd);
     return error;
 }

@@ -2,6 +2,7 @@
 #include <abi/roles.h>
 #include <base/assert.h>
 #include <base/compare.h>
+#include <base/try.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
@@ -113,7 +114,9 @@ static int begin_index(void)
         error = remove_node(INDEX_STAMP, 0);
     if (!error)
         error = write_stamp(&root);
-    return error ? error : write_node(&root);
+    if (error)
+        return error;
+    return write_node(&root);
 }
 
 /* Where the entry is or belongs. */
@@ -226,10 +229,9 @@ static int change_path(struct index_node *path[INDEX_ROOT + 1], uint64_t stamp, 
 /* EBADMSG: the index cannot be used. The caller frees the path also after an error. */
 static int open_path(uint64_t leaf, struct index_node *path[INDEX_ROOT + 1], uint64_t *stamp_out)
 {
-    int error = index_read_root(&path[INDEX_ROOT], stamp_out);
-    if (!error)
-        error = open_child(path[INDEX_ROOT], leaf / INDEX_FANOUT, &path[INDEX_BRANCH]);
-    return error ? error : open_child(path[INDEX_BRANCH], leaf, &path[INDEX_LEAF]);
+    TRY(index_read_root(&path[INDEX_ROOT], stamp_out));
+    TRY(open_child(path[INDEX_ROOT], leaf / INDEX_FANOUT, &path[INDEX_BRANCH]));
+    return open_child(path[INDEX_BRANCH], leaf, &path[INDEX_LEAF]);
 }
 
 static void free_path(struct index_node *path[INDEX_ROOT + 1])
@@ -256,8 +258,11 @@ int index_widen(uint64_t group, const struct digest *digest)
     const struct index_entry entry = {.number = group, .digest = *digest};
     const struct change change = {.leaf = group / INDEX_FANOUT, .groups = &entry, .count = 1};
     int error = apply(&change);
-    if (error == EBADMSG && !(error = begin_index()))
-        error = apply(&change);
+    if (error == EBADMSG) {
+        error = begin_index();
+        if (!error)
+            error = apply(&change);
+    }
     return error;
 }
 
@@ -276,7 +281,9 @@ static int apply_or_begin(const struct change *change, void (*exclude_writer)(bo
     exclude_writer(true);
     const int error = apply(change), begin_error = error == EBADMSG ? begin_index() : 0;
     exclude_writer(false);
-    return begin_error ? begin_error : error;
+    if (begin_error)
+        return begin_error;
+    return error;
 }
 
 /* Adds those of a leaf's groups that it lacks. With `reads_all`, it also widens the digests of the others. */
@@ -286,7 +293,9 @@ static int check_leaf(const struct groups *groups, bool reads_all, void (*exclud
     struct change change = {.leaf = groups->numbers[0] / INDEX_FANOUT, .groups = entries};
     struct index_node *path[INDEX_ROOT + 1] = {0};
     uint64_t stamp;
-    int error = entries ? open_path(change.leaf, path, &stamp) : ENOMEM;
+    int error = ENOMEM;
+    if (entries)
+        error = open_path(change.leaf, path, &stamp);
     for (size_t i = 0; i < groups->count && !error; i++)
         if (reads_all || !find_entry(path[INDEX_LEAF], groups->numbers[i]))
             error = digest_group(groups->numbers[i], &entries[change.count++]);
@@ -327,7 +336,9 @@ static int open_sound_root(bool checks, void (*exclude_writer)(bool), struct ind
         return error;
     free(*root_out);
     *root_out = NULL;
-    return error && error != EBADMSG ? error : index_read_root(root_out, &stamp);
+    if (error && error != EBADMSG)
+        return error;
+    return index_read_root(root_out, &stamp);
 }
 
 /* ---- building ---- */
@@ -348,8 +359,11 @@ static int build_below(const struct index_node *root, const struct groups *group
         is_complete = !left;
         change.first_group = left ? groups->numbers[left - 1] + 1 : 0;
         exclude_writer(true);
-        if (!error && (error = apply(&change)) == EBADMSG)
-            (void)history_index_drop();
+        if (!error) {
+            error = apply(&change);
+            if (error == EBADMSG)
+                (void)history_index_drop();
+        }
         exclude_writer(false);
     }
     free(entries);
@@ -363,8 +377,11 @@ int history_index_build(bool checks, void (*exclude_writer)(bool excludes))
     if (access(HISTORY_ROOT "/jobs", F_OK) != 0)
         return errno == ENOENT ? 0 : errno;
     int error = open_sound_root(checks, exclude_writer, &root);
-    if (!error && root->first_group && !(error = groups_list(&groups)))
-        error = build_below(root, &groups, exclude_writer);
+    if (!error && root->first_group) {
+        error = groups_list(&groups);
+        if (!error)
+            error = build_below(root, &groups, exclude_writer);
+    }
     free(groups.numbers);
     free(root);
     return error;

@@ -168,7 +168,9 @@ int history_find(uint64_t id, struct job_summary *job_out)
     const int error = frames_read(path, keep_match, &lookup);
     if (lookup.found && (!error || error == EBADMSG))
         return 0;
-    return error ? error : ENOENT;
+    if (error)
+        return error;
+    return ENOENT;
 }
 
 /* ---- inputs ---- */
@@ -250,7 +252,8 @@ static int add_spec_part(const struct frame *frame, void *context)
         free(a->encoded);
         a->filled = 0;
         a->total = part->header.bytes;
-        if (!(a->encoded = malloc(a->total)))
+        a->encoded = malloc(a->total);
+        if (!a->encoded)
             return ENOMEM;
     }
     if (!a->encoded || part->header.bytes != a->total || part->offset != a->filled || bytes > a->total - a->filled)
@@ -280,22 +283,29 @@ static int read_large_spec(struct part *part)
 int history_spec(const struct job_summary *job, uint8_t **encoded_out, uint32_t *bytes_out)
 {
     struct part part = {.job = job, .encoded = malloc(JOB_SPEC_MAX)};
-    int error = part.encoded ? read_part(FRAME_SPEC, &part) : ENOMEM;
+    int error = ENOMEM;
+    if (part.encoded)
+        error = read_part(FRAME_SPEC, &part);
     if (!part.bytes && (!error || error == EBADMSG)) {
         const int own = read_large_spec(&part);
-        error = own ? own : error;
+        if (own)
+            error = own;
     }
     *bytes_out = part.bytes;
     *encoded_out = part.bytes ? part.encoded : NULL;
     if (part.bytes)
         return 0;
     free(part.encoded);
-    return error ? error : ENOENT;
+    if (error)
+        return error;
+    return ENOENT;
 }
 
 int history_attempts(const struct job_summary *job, history_attempt_visit *visit, void *context)
 {
     struct part part = {.job = job, .visit = visit, .context = context};
     int error = read_part(FRAME_ATTEMPT, &part), own = read_part(FRAME_OWN_ATTEMPT, &part);
-    return error ? error : own;
+    if (error)
+        return error;
+    return own;
 }

@@ -89,7 +89,8 @@ static int read_intact(int fd, struct index_node **node_out)
     for (ssize_t count = 1; count; bytes += (size_t)count) {
         if (bytes >= sizeof *node && node->count <= (bytes - sizeof *node) / sizeof node->entries[0])
             return node->version == INDEX_VERSION && node->crc == index_node_crc(node) ? 0 : EBADMSG;
-        if ((count = read(fd, (char *)node + bytes, most - bytes)) < 0)
+        count = read(fd, (char *)node + bytes, most - bytes);
+        if (count < 0)
             return errno == EIO ? EBADMSG : errno; /* that is how /data reports damage that it cannot repair */
     }
     return EBADMSG;
@@ -132,7 +133,9 @@ int index_read_root(struct index_node **root_out, uint64_t *stamp_out)
             return 0;
         free(root);
     }
-    return error ? error : EBADMSG;
+    if (error)
+        return error;
+    return EBADMSG;
 }
 
 int index_read_child(const struct index_node *parent, const struct index_entry *entry, struct index_node **child_out)
@@ -165,7 +168,8 @@ static bool goes_on(const struct search *s)
 static void search_group(struct search *s, uint64_t group)
 {
     const int error = group_read(group, s->query, s->visit, s->context);
-    s->error = error ? error : s->error;
+    if (error)
+        s->error = error;
 }
 
 static size_t in_order(const struct search *s, size_t i, size_t count)
@@ -178,8 +182,11 @@ static void search_listed(struct search *s, uint64_t first, uint64_t end)
 {
     if (first >= end || !goes_on(s))
         return;
-    const int error = s->has_listed ? 0 : groups_list(&s->listed);
-    s->error = error ? error : s->error;
+    int error = 0;
+    if (!s->has_listed)
+        error = groups_list(&s->listed);
+    if (error)
+        s->error = error;
     s->has_listed = true;
     for (size_t i = 0; i < s->listed.count && goes_on(s); i++) {
         const uint64_t group = s->listed.numbers[in_order(s, i, s->listed.count)];

@@ -1,5 +1,6 @@
 /* Appends to the history, and removes jobs from it. */
 #include <abi/roles.h>
+#include <base/try.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
@@ -150,10 +151,8 @@ static int append(struct history_batch *batch, struct frame *first, uint8_t bloc
         used += frame_size(frame);
         last = frame;
     }
-    int error =
-        first->kind == FRAME_JOB ? announce(batch, &(struct history_batch){.bytes = block, .used = (uint32_t)used}) : 0;
-    if (error)
-        return error;
+    if (first->kind == FRAME_JOB)
+        TRY(announce(batch, &(struct history_batch){.bytes = block, .used = (uint32_t)used}));
     if (is_spec_part(first))
         history_parts_path(first->job, first->token, path);
     else
@@ -161,7 +160,7 @@ static int append(struct history_batch *batch, struct frame *first, uint8_t bloc
     int fd = store_create(path, O_APPEND, reader_of(first));
     if (fd < 0)
         return errno;
-    error = store_write_all(fd, block, used);
+    int error = store_write_all(fd, block, used);
     if (close(fd) != 0 && !error)
         error = errno;
     if (error)
@@ -261,7 +260,9 @@ static int replace_file(const char *path, uint32_t reader, struct filter *f)
     if (fd < 0)
         return errno;
     f->out = fdopen(fd, "w");
-    int error = f->out ? filter_file(path, f) : ENOMEM;
+    int error = ENOMEM;
+    if (f->out)
+        error = filter_file(path, f);
     if ((f->out ? fclose(f->out) : close(fd)) != 0 && !error)
         error = errno;
     if (!error && rename(partial, path) != 0)
@@ -281,7 +282,9 @@ static int remove_frames(const char *path, uint32_t reader, struct filter *f)
     const int error = filter_file(path, f);
     if (error || (f->kept && !f->removed))
         return error;
-    return f->kept ? replace_file(path, reader, f) : remove_file(path);
+    if (f->kept)
+        return replace_file(path, reader, f);
+    return remove_file(path);
 }
 
 /* Removes all `jobs` from the file of this kind that holds `job`. */
@@ -300,10 +303,9 @@ static int remove_own_files(struct history_name job)
     char attempts[STORE_PATH_MAX], spec_parts[STORE_PATH_MAX];
     history_path(FRAME_OWN_ATTEMPT, job.id, job.token, 0, attempts);
     history_parts_path(job.id, job.token, spec_parts);
-    int error = store_log_remove(job.id, job.token, NULL);
-    if (!error)
-        error = remove_file(attempts);
-    return error ? error : remove_file(spec_parts);
+    TRY(store_log_remove(job.id, job.token, NULL));
+    TRY(remove_file(attempts));
+    return remove_file(spec_parts);
 }
 
 static int rewrite_inputs(const struct history_name *jobs, uint32_t count)
@@ -319,8 +321,8 @@ int history_remove_inputs(const struct history_name *jobs, uint32_t count)
     if (error != ENOSPC)
         return error;
     for (uint32_t i = 0; i < count; i++)
-        if ((error = remove_own_files(jobs[i])))
-            return error;
+
+        TRY(remove_own_files(jobs[i]));
     return rewrite_inputs(jobs, count);
 }
 
@@ -359,5 +361,7 @@ int history_trim_attempts(uint64_t id, uint64_t token, uint64_t before_ms, uint6
     uint64_t count = (uint64_t)status.st_size / (sizeof(struct frame) + sizeof(struct task_attempt));
     struct filter f = {.removes = is_old_attempt, .before_ms = before_ms, .oldest = count > most ? count - most : 0};
     int error = filter_file(path, &f);
-    return error || f.removed * 8 <= count ? error : replace_file(path, STORE_ANYONE, &f);
+    if (error || f.removed * 8 <= count)
+        return error;
+    return replace_file(path, STORE_ANYONE, &f);
 }

@@ -1,5 +1,6 @@
 /* The cluster's nodes in the form that placement uses. */
 #include <abi/node_set.h>
+#include <base/try.h>
 #include <idl/cluster.h>
 #include <jobs/nodes.h>
 #include <os/nodes.h>
@@ -47,8 +48,8 @@ err_t member_view_read(handle_t cluster, struct member_view *view)
 {
     struct view_reading reading = {.view = view};
     view->highest = 0;
-    const err_t err = nodes_each(cluster, keep_member, &reading);
-    return err ? err : reading.err;
+    TRY(nodes_each(cluster, keep_member, &reading));
+    return reading.err;
 }
 
 const struct cluster_node *member_view_get(const struct member_view *view, uint32_t node)

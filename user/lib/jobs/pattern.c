@@ -30,8 +30,9 @@ static int expand_letter(char letter, int width, const struct pattern_values *v,
     case 'n':
         return snprintf(to, capacity, "%0*u", width, v->node_position);
     case 's':
-        return v->step ? snprintf(to, capacity, "%0*lu", width, strtoul(v->step, NULL, 10))
-                       : snprintf(to, capacity, "batch");
+        if (v->step)
+            return snprintf(to, capacity, "%0*lu", width, strtoul(v->step, NULL, 10));
+        return snprintf(to, capacity, "batch");
     case 'x':
         return snprintf(to, capacity, "%s", v->name);
     case 'u':
@@ -79,8 +80,15 @@ bool pattern_quote(const char *text, char *to, size_t capacity)
 
 bool pattern_uses(const char *pattern, const char *letters)
 {
-    for (const char *at = pattern; (at = strchr(at, '%')) && *(at = letter_after(at)); at++)
+    for (const char *at = pattern;; at++) {
+        at = strchr(at, '%');
+        if (!at)
+            break;
+        at = letter_after(at);
+        if (!*at)
+            break;
         if (strchr(letters, *at))
             return true;
+    }
     return false;
 }

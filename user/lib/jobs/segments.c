@@ -3,6 +3,7 @@
  * A log with a limit is written in parts, NODE-WRITER.PART. A writer that begins a part removes the job's oldest
  * segments. It spares each node's newest, so no writer's open part is removed and no name is used twice. */
 #include <abi/node_set.h>
+#include <base/try.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <jobs/store.h>
@@ -45,7 +46,9 @@ int store_log_remove(uint64_t job, uint64_t token, const char *segment)
 {
     char path[STORE_PATH_MAX];
     snprintf(path, sizeof path, UNDONE_ROOT "/%llu", (unsigned long long)job);
-    int error = segment ? 0 : store_remove_users_tree(path);
+    int error = 0;
+    if (!segment)
+        error = store_remove_users_tree(path);
     store_steps_path(job, token, path);
     if (!error && !segment)
         error = store_remove_tree(path);
@@ -53,7 +56,9 @@ int store_log_remove(uint64_t job, uint64_t token, const char *segment)
     if (!error && !segment)
         error = store_remove_tree(path);
     segment_path(job, token, segment ? segment : "", path);
-    return error ? error : store_remove_tree(path);
+    if (error)
+        return error;
+    return store_remove_tree(path);
 }
 
 struct sweep {
@@ -70,8 +75,8 @@ static int sweep_undone(const char *path, void *context)
 
 int store_sweep_logs(bool (*is_used)(const char *path, void *context), void *context)
 {
-    const int error = store_each_entry(UNDONE_ROOT, sweep_undone, &(struct sweep){is_used, context});
-    return error ? error : store_sweep(LOGS, is_used, context);
+    TRY(store_each_entry(UNDONE_ROOT, sweep_undone, &(struct sweep){is_used, context}));
+    return store_sweep(LOGS, is_used, context);
 }
 
 /* ---- trimming ---- */
@@ -178,8 +183,10 @@ static int choose_part(struct log_writer *w)
     int error = store_log_segments(w->job, w->token, note_part, &last);
     snprintf(w->segment, sizeof w->segment, "%s.%lu", w->name, last.part);
     segment_path(w->job, w->token, w->segment, path);
-    if (error || (last.part && stat(path, &status) != 0))
-        return error ? error : errno;
+    if (error)
+        return error;
+    if (last.part && stat(path, &status) != 0)
+        return errno;
     if (last.part && (uint64_t)status.st_size < w->limit_bytes / PARTS)
         return 0;
     snprintf(w->segment, sizeof w->segment, "%s.%lu", w->name, last.part + 1);
@@ -190,9 +197,8 @@ int store_log_append(struct log_writer *w, FILE **segment_out)
 {
     char path[STORE_PATH_MAX];
     snprintf(w->segment, sizeof w->segment, "%s", w->name);
-    int error = w->limit_bytes ? choose_part(w) : 0;
-    if (error)
-        return error;
+    if (w->limit_bytes)
+        TRY(choose_part(w));
     segment_path(w->job, w->token, w->segment, path);
     int fd = store_create(path, 0, w->reader); /* no O_APPEND: with one writer, the records can be committed together */
     if (fd < 0)
@@ -202,7 +208,7 @@ int store_log_append(struct log_writer *w, FILE **segment_out)
         setvbuf(*segment_out, NULL, _IOFBF, BUFFER_BYTES);
         return 0;
     }
-    error = errno;
+    int error = errno;
     close(fd);
     return error;
 }

@@ -52,7 +52,10 @@ static bool keep_waiting(struct request *r, const void *bytes, uint32_t count)
 
 void sink_resume(struct sink *sink)
 {
-    for (struct sink_write **link = &sink->waiting, *w; (w = *link);) {
+    for (struct sink_write **link = &sink->waiting, *w;;) {
+        w = *link;
+        if (!w)
+            break;
         if (!reply_wanted(w->reply)) {
             os_handle_close(w->reply);
         } else if (sink->is_full(w->badge)) {

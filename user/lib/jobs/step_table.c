@@ -1,5 +1,6 @@
 #include <abi/file.h>
 #include <base/assert.h>
+#include <base/try.h>
 #include <idl/file.h>
 #include <idl/names.h>
 #include <jobs/step_table.h>
@@ -50,7 +51,9 @@ err_t step_table_open(struct step_table *t, handle_t names, const char *scratch,
     snprintf(path, sizeof path, "%s/" STEP_LOG_NAME, scratch);
     err_t err = open_file(t, names, path, flags & OPEN_WRITE ? flags | OPEN_APPEND : flags, &t->log);
     snprintf(path, sizeof path, "%s/" STEP_TABLE_NAME, scratch);
-    if (err || (err = open_file(t, names, path, flags, &t->slots)))
+    if (!err)
+        err = open_file(t, names, path, flags, &t->slots);
+    if (err)
         step_table_close(t);
     return err;
 }
@@ -61,7 +64,9 @@ err_t step_table_set_nodes(struct step_table *t, handle_t names, const char *scr
     ASSERT(count && count <= CLUSTER_NODES_MAX);
     t->node_count = count;
     snprintf(path, sizeof path, "%s/" STEP_CPUS_NAME, scratch);
-    return count > NODES_MAX ? open_file(t, names, path, OPEN_WRITE | OPEN_CREATE, &t->more_cpus) : E_OK;
+    if (count > NODES_MAX)
+        return open_file(t, names, path, OPEN_WRITE | OPEN_CREATE, &t->more_cpus);
+    return E_OK;
 }
 
 void step_table_close(struct step_table *t)
@@ -88,8 +93,12 @@ static void unlock(const struct step_table *t, uint64_t byte)
 err_t step_table_guard(const struct step_table *t, bool waits)
 {
     err_t err;
-    while ((err = lock(t, GUARD_BYTE, waits)) == E_INTERRUPTED || (err == E_FULL && waits))
+    for (;;) {
+        err = lock(t, GUARD_BYTE, waits);
+        if (err != E_INTERRUPTED && (err != E_FULL || !waits))
+            break;
         usleep(RETRY_US);
+    }
     return err;
 }
 
@@ -169,8 +178,9 @@ static err_t add_held(const struct step_table *t, struct step_slot *slot, void *
     memcpy(cpus, slot->held_cpus, sizeof slot->held_cpus);
     const uint32_t wanted = slot->holds_more ? more_bytes(t) : 0;
     const uint64_t offset = (uint64_t)slot->index * wanted;
-    const err_t err =
-        wanted ? file_read(t->more_cpus, deadline(t), offset, wanted, cpus + NODES_MAX, wanted, &bytes) : E_OK;
+    err_t err = E_OK;
+    if (wanted)
+        err = file_read(t->more_cpus, deadline(t), offset, wanted, cpus + NODES_MAX, wanted, &bytes);
     for (uint32_t i = 0; !err && i < t->node_count && i < NODES_MAX + bytes / sizeof *cpus; i++)
         sums[i] += cpus[i];
     return err;
@@ -200,7 +210,9 @@ err_t step_table_signal(const struct step_table *t, const struct step_slot *slot
                         enum step_signal_scope scope)
 {
     const uint64_t offset = offset_of(slot->index) + offsetof(struct step_slot, signals) + number;
-    return number && number < STEP_SIGNALS ? write_at(t, t->slots, offset, &(uint8_t){scope}, 1) : E_INVALID;
+    if (!number || number >= STEP_SIGNALS)
+        return E_INVALID;
+    return write_at(t, t->slots, offset, &(uint8_t){scope}, 1);
 }
 
 static uint64_t unix_ms(void)
@@ -211,7 +223,8 @@ static uint64_t unix_ms(void)
 static err_t skip_used(const struct step_table *t, struct step_slot *slot, void *context)
 {
     uint32_t *index = context;
-    *index += slot->index == *index;
+    if (slot->index == *index)
+        (*index)++;
     return E_OK;
 }
 
@@ -220,21 +233,19 @@ err_t step_table_begin(const struct step_table *t, struct step_slot *slot, const
     struct step_header header;
     ASSERT(slot->record.state == STEP_RUNNING);
     slot->index = 0;
-    err_t err = step_table_header(t, &header);
-    if (err || (err = step_table_each(t, skip_used, &slot->index)))
-        return err;
+    TRY(step_table_header(t, &header));
+    TRY(step_table_each(t, skip_used, &slot->index));
     slot->record.magic = STEP_MAGIC;
     slot->record.started_ms = unix_ms();
     slot->record.epoch = header.epoch = header.epoch ? header.epoch : slot->record.started_ms;
     header.next_id = slot->record.id + 1;
-    err = slot->index < SLOTS_MAX ? lock(t, offset_of(slot->index), false) : E_FULL;
-    if (!err)
-        err = hold(t, slot, held_cpus);
-    if (!err)
-        err = write_at(t, t->slots, offset_of(slot->index), slot, sizeof *slot);
-    if (!err)
-        err = write_at(t, t->slots, 0, &header, sizeof header);
-    return err ? err : write_at(t, t->log, FILE_OFFSET_OWN, &slot->record, sizeof slot->record);
+    if (slot->index >= SLOTS_MAX)
+        return E_FULL;
+    TRY(lock(t, offset_of(slot->index), false));
+    TRY(hold(t, slot, held_cpus));
+    TRY(write_at(t, t->slots, offset_of(slot->index), slot, sizeof *slot));
+    TRY(write_at(t, t->slots, 0, &header, sizeof header));
+    return write_at(t, t->log, FILE_OFFSET_OWN, &slot->record, sizeof slot->record);
 }
 
 /* The slot becomes free even if the log is full, since other steps may wait for it. */
@@ -244,15 +255,17 @@ err_t step_table_end(const struct step_table *t, struct step_slot *slot)
     slot->record.ended_ms = unix_ms();
     const err_t of_log = write_at(t, t->log, FILE_OFFSET_OWN, &slot->record, sizeof slot->record);
     unlock(t, offset_of(slot->index));
-    const err_t err = write_at(t, t->slots, offset_of(slot->index), &(uint32_t){0}, sizeof slot->record.magic);
-    return err ? err : of_log;
+    TRY(write_at(t, t->slots, offset_of(slot->index), &(uint32_t){0}, sizeof slot->record.magic));
+    return of_log;
 }
 
 static err_t reap(const struct step_table *t, struct step_slot *slot, void *context)
 {
     slot->record.state = STEP_CANCELLED;
     slot->record.signal = SIGKILL;
-    return step_is_abandoned(t, slot) ? step_table_end(t, slot) : E_OK;
+    if (step_is_abandoned(t, slot))
+        return step_table_end(t, slot);
+    return E_OK;
 }
 
 err_t step_table_reap(const struct step_table *t)
@@ -263,9 +276,9 @@ err_t step_table_reap(const struct step_table *t)
 err_t step_table_empty_log(const struct step_table *t, uint64_t count)
 {
     uint64_t bytes;
-    err_t err = file_stat(t->log, deadline(t), NULL, NULL, &bytes, NULL, NULL);
-    if (err || bytes != count * sizeof(struct step_record))
-        return err ? err : E_AGAIN;
-    err = write_at(t, t->slots, offsetof(struct step_header, was_emptied), &(uint32_t){1}, sizeof(uint32_t));
-    return err ? err : file_truncate(t->log, deadline(t), 0);
+    TRY(file_stat(t->log, deadline(t), NULL, NULL, &bytes, NULL, NULL));
+    if (bytes != count * sizeof(struct step_record))
+        return E_AGAIN;
+    TRY(write_at(t, t->slots, offsetof(struct step_header, was_emptied), &(uint32_t){1}, sizeof(uint32_t)));
+    return file_truncate(t->log, deadline(t), 0);
 }

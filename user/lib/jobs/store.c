@@ -30,7 +30,10 @@ static int create(char *path, int flags, mode_t mode)
     int fd = open(path, O_WRONLY | O_CREAT | flags, mode);
     if (fd >= 0 || errno != ENOENT)
         return fd;
-    for (char *slash = path + strlen(STORE_MOUNT); (slash = strchr(slash + 1, '/'));) {
+    for (char *slash = path + strlen(STORE_MOUNT);;) {
+        slash = strchr(slash + 1, '/');
+        if (!slash)
+            break;
         *slash = 0;
         bool failed = !make_directory(path);
         *slash = '/';
@@ -55,7 +58,9 @@ int store_restrict(int fd, uint32_t reader)
 int store_create(char *path, int flags, uint32_t reader)
 {
     int fd = create(path, flags, reader == STORE_ANYONE ? 0644 : 0640);
-    int error = fd >= 0 && reader != STORE_ANYONE ? store_restrict(fd, reader) : 0;
+    int error = 0;
+    if (fd >= 0 && reader != STORE_ANYONE)
+        error = store_restrict(fd, reader);
     if (!error)
         return fd;
     close(fd);
@@ -66,9 +71,11 @@ int store_create(char *path, int flags, uint32_t reader)
 int store_write_all(int fd, const void *from, size_t count)
 {
     const char *bytes = from;
-    for (ssize_t written; count; bytes += written, count -= (size_t)written)
-        if ((written = write(fd, bytes, count)) <= 0)
+    for (ssize_t written; count; bytes += written, count -= (size_t)written) {
+        written = write(fd, bytes, count);
+        if (written <= 0)
             return written ? errno : ENOSPC;
+    }
     return 0;
 }
 
@@ -83,7 +90,10 @@ static int read_through(const char *path, int out, char hash_out[SCHED_HASH_CHAR
     char *block = malloc(BLOCK_BYTES);
     int error = block ? 0 : ENOMEM;
     sha256_begin(&state);
-    for (ssize_t count; !error && (count = read(in, block, BLOCK_BYTES)) != 0;) {
+    while (!error) {
+        const ssize_t count = read(in, block, BLOCK_BYTES);
+        if (count == 0)
+            break;
         if (count < 0)
             error = errno;
         else if (out >= 0)
@@ -168,7 +178,10 @@ static int fetch_copy(const char *stored, void *context)
     if (strncmp(strrchr(stored, '/') + 1, f->hash, SCHED_HASH_CHARS) != 0)
         return 0;
     bool is_empty = lseek(f->out, 0, SEEK_CUR) == 0 || (ftruncate(f->out, 0) == 0 && lseek(f->out, 0, SEEK_SET) == 0);
-    f->error = is_empty ? copy_checked(stored, f->out, f->hash) : errno;
+    if (is_empty)
+        f->error = copy_checked(stored, f->out, f->hash);
+    else
+        f->error = errno;
     return f->error ? 0 : EEXIST;
 }
 

@@ -1,3 +1,4 @@
+#include <base/try.h>
 #include <jobs/transfer.h>
 #include <os/service.h>
 #include <stdlib.h>
@@ -12,7 +13,8 @@ static uint64_t call_deadline(struct spec_link link)
 err_t spec_send(struct spec_link link, const struct sched_spec *spec, uint8_t message[JOB_SPEC_MAX],
                 uint32_t *bytes_out)
 {
-    if ((*bytes_out = sched_spec_encode(spec, message)))
+    *bytes_out = sched_spec_encode(spec, message);
+    if (*bytes_out)
         return E_OK;
     const struct sched_staged staged = {.token = spec->token};
     const uint32_t fields = sched_spec_encode_fields(spec, message), total = fields + spec->items_bytes;
@@ -33,14 +35,13 @@ static err_t fetch_parts(struct spec_link link, uint64_t job, uint32_t version, 
     uint64_t first_serial = 0, serial;
     uint32_t at = 0, capacity = 0, total, bytes;
     do {
-        const err_t err = scheduler_spec_part(link.scheduler, call_deadline(link), job, version, at, &serial, &total,
-                                              &at, part, sizeof part, &bytes);
-        if (err)
-            return err;
+        TRY(scheduler_spec_part(link.scheduler, call_deadline(link), job, version, at, &serial, &total, &at, part,
+                                sizeof part, &bytes));
         if (!*encoded) {
             first_serial = serial;
             capacity = total;
-            if (!(*encoded = malloc(capacity)))
+            *encoded = malloc(capacity);
+            if (!*encoded)
                 return E_NO_MEMORY;
         }
         if (serial != first_serial)

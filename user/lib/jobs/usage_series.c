@@ -85,6 +85,10 @@ int series_store(uint64_t job, uint64_t token, struct usage_series *s)
     if (fd < 0)
         return errno;
     s->crc = checksum(s);
-    const int error = lseek(fd, slot_of(s->rank), SEEK_SET) < 0 ? errno : store_write_all(fd, s, sizeof *s);
+    int error;
+    if (lseek(fd, slot_of(s->rank), SEEK_SET) < 0)
+        error = errno;
+    else
+        error = store_write_all(fd, s, sizeof *s);
     return close(fd) != 0 && !error ? errno : error;
 }

@@ -1,4 +1,5 @@
 /* A client process lasts as long as its node's copy of the table has its record. */
+#include <base/try.h>
 #include <idl/cluster.h>
 #include <mounts/client.h>
 #include <os/log.h>
@@ -73,6 +74,6 @@ const struct mount_record *mount_client_begin(const char *argument, void (*remov
 
 err_t mount_client_publish(handle_t endpoint)
 {
-    const err_t err = os_publish_for_users(NET_CLIENT_SERVICE, endpoint);
-    return err ? err : os_publish(NET_CLIENT_SERVICE, endpoint);
+    TRY(os_publish_for_users(NET_CLIENT_SERVICE, endpoint));
+    return os_publish(NET_CLIENT_SERVICE, endpoint);
 }

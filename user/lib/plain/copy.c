@@ -137,8 +137,11 @@ __attribute__((weak)) void *memmove(void *to, const void *from, size_t bytes)
 {
     uint8_t *t = to;
     const uint8_t *f = from;
-    if (bytes > SHORT)
-        return vector_bytes() == VECTOR ? move_with_avx(to, from, bytes) : move_with_sse(to, from, bytes);
+    if (bytes > SHORT) {
+        if (vector_bytes() == VECTOR)
+            return move_with_avx(to, from, bytes);
+        return move_with_sse(to, from, bytes);
+    }
     if (bytes > 32)
         MOVE_ENDS(bytes_16, 2, t, f, bytes);
     else if (bytes >= 16)
@@ -206,8 +209,11 @@ __attribute__((weak)) void *memset(void *to, int value, size_t bytes)
 {
     uint8_t *t = to;
     const uint64_t word = 0x0101010101010101ull * (uint8_t)value;
-    if (bytes > SHORT)
-        return vector_bytes() == VECTOR ? fill_with_avx(to, word, bytes) : fill_with_sse(to, word, bytes);
+    if (bytes > SHORT) {
+        if (vector_bytes() == VECTOR)
+            return fill_with_avx(to, word, bytes);
+        return fill_with_sse(to, word, bytes);
+    }
     if (bytes > 32)
         FILL_ENDS(bytes_8, 4, t, word, bytes);
     else if (bytes >= 16)

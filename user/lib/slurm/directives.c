@@ -52,7 +52,8 @@ static uint32_t scan(struct words *w, const char *at, const char *end, const cha
     const size_t length = strlen(mark);
     for (uint32_t line = 1; at < end; line++) {
         const char *first = at, *stop = memchr(at, '\n', (size_t)(end - at));
-        stop = stop ? stop : end;
+        if (!stop)
+            stop = end;
         while (first < stop && is_blank(*first))
             first++;
         if (first < stop && *first != '#')
@@ -68,7 +69,8 @@ static uint32_t scan(struct words *w, const char *at, const char *end, const cha
 char **slurm_directives(const char *script, size_t bytes, const char *mark, uint32_t *bad_line_out)
 {
     struct words size = {0};
-    if ((*bad_line_out = scan(&size, script, script + bytes, mark)))
+    *bad_line_out = scan(&size, script, script + bytes, mark);
+    if (*bad_line_out)
         return NULL;
     char **vector = calloc((size.count + 1) * sizeof *vector + size.bytes, 1);
     if (vector)

@@ -59,7 +59,10 @@ static bool expand(struct expansion *e, size_t used, const char *at, const char 
 bool slurm_hosts_each(const char *list, slurm_host_visit *visit, void *context)
 {
     struct expansion e = {.visit = visit, .context = context};
-    for (const char *end; *(list += strspn(list, ", \n")); list = end) {
+    for (const char *end;; list = end) {
+        list += strspn(list, ", \n");
+        if (!*list)
+            break;
         bool is_inside = false;
         for (end = list; *end && (is_inside || !strchr(", \n", *end)); end++)
             is_inside = *end == '[' || (is_inside && *end != ']');
@@ -164,7 +167,8 @@ static bool mark_indices(const char *list, uint8_t *bits, uint32_t *highest_out)
     for (struct sched_range range; sched_range_next(&list, &range);) {
         for (uint32_t index = range.first; bits && index <= range.last; index += range.step)
             bits[index / 8] |= (uint8_t)(1u << index % 8);
-        *highest_out = range.last > *highest_out ? range.last : *highest_out;
+        if (range.last > *highest_out)
+            *highest_out = range.last;
     }
     return !*list;
 }
@@ -203,12 +207,12 @@ char *slurm_export_next(char **rest)
     char *item = *rest + strspn(*rest, ","), *end = closing_quote(item), *equals = item + strcspn(item, "=,");
     if (!*item)
         return NULL;
-    if (end)
+    if (end) {
         item++;
-    else if (*equals == '=' && (end = closing_quote(equals + 1)))
-        end++;
-    else
-        end = item + strcspn(item, ",");
+    } else {
+        char *value_end = *equals == '=' ? closing_quote(equals + 1) : NULL;
+        end = value_end ? value_end + 1 : item + strcspn(item, ",");
+    }
     *rest = end + (*end != 0);
     *end = 0;
     return item;

@@ -38,7 +38,8 @@ static struct stack_group *group_after(struct stack_groups *all, char *rest, uin
             return NULL;
     }
     for (const char *at = rest; *at; at++)
-        fields += *at == '\t';
+        if (*at == '\t')
+            fields++;
     return fields % FRAME_FIELDS == HEAD_FIELDS ? group_of(all, rest) : NULL;
 }
 
@@ -91,7 +92,7 @@ void stack_groups_read(struct stack_groups *all, uint32_t node, FILE *report)
     char *line = NULL;
     size_t capacity = 0;
     bool is_whole = true;
-    for (ssize_t bytes; (bytes = getline(&line, &capacity, report)) > 0;)
+    for (ssize_t bytes = getline(&line, &capacity, report); bytes > 0; bytes = getline(&line, &capacity, report))
         is_whole &= add_line(all, node, line, (size_t)bytes);
     free(line);
     if (!is_whole || !feof(report))

@@ -32,7 +32,9 @@ static int by_heat(const void *a, const void *b)
     const struct function *first = *(struct function *const *)a, *second = *(struct function *const *)b;
     if (first->self_us != second->self_us)
         return compare(second->self_us, first->self_us);
-    return first->total_us != second->total_us ? compare(second->total_us, first->total_us) : by_name(first, second);
+    if (first->total_us != second->total_us)
+        return compare(second->total_us, first->total_us);
+    return by_name(first, second);
 }
 
 static struct function *function_of(struct profile *p, char *const *frame)

@@ -24,7 +24,8 @@ static err_t read_settled(size_t index, struct captured_thread *t, int *polls)
     err_t err = peek_thread(index, t);
     while (!err && t->position == THREAD_IS_BUSY) {
         const uint64_t before_ns = t->cpu_ns;
-        if ((err = peek_thread(index, t)) || t->cpu_ns == before_ns || ++*polls > SETTLE_POLLS)
+        err = peek_thread(index, t);
+        if (err || t->cpu_ns == before_ns || ++*polls > SETTLE_POLLS)
             break;
         usleep(SETTLE_POLL_US);
     }
@@ -50,7 +51,10 @@ err_t threads_read(bool is_linux, struct captured_thread **threads_out, size_t *
     int polls = 0;
     err_t err;
     *threads_out = NULL;
-    for (*count_out = 0; !(err = read_one(is_linux, *count_out, &t, &polls)); ++*count_out) {
+    for (*count_out = 0;; ++*count_out) {
+        err = read_one(is_linux, *count_out, &t, &polls);
+        if (err)
+            break;
         *threads_out = grow(*threads_out, *count_out, sizeof t);
         (*threads_out)[*count_out] = t;
     }

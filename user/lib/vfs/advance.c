@@ -56,7 +56,9 @@ static err_t walk_names(struct progress *p, const char *text, uint64_t top, stru
         p->walk.minds_mounts |= is_dots;
         stop->has_directory = p->walk.minds_mounts;
         const bool leaves = goes_up && (node->id == top || node->traits & VFS_MOUNT_POINT);
-        const err_t err = leaves ? E_SYMLINK : vfs_take_step(&p->walk, &step, &p->place);
+        err_t err = E_SYMLINK;
+        if (!leaves)
+            err = vfs_take_step(&p->walk, &step, &p->place);
         if (err == E_SYMLINK) {
             stop_before(p, name, after, stop);
             return E_OK;

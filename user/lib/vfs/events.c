@@ -164,7 +164,8 @@ static struct vfs_watch *new_watch(struct vfs_events *all, struct vfs_queue *q, 
     if (w->next)
         w->next->link = &w->next;
     q->watches = w;
-    q->last_number = number > q->last_number ? number : q->last_number;
+    if (number > q->last_number)
+        q->last_number = number;
     hash_insert(&all->by_file, &w->by_file, hash_of(file.space, file.id));
     hash_insert(&all->by_number, &w->by_number, hash_of((uintptr_t)q, number));
     return w;
@@ -178,7 +179,9 @@ err_t vfs_watch_add(struct vfs_events *all, struct vfs_queue *q, struct file_key
         w = next_on(all, file, w);
     if ((w && mask & IN_MASK_CREATE) || (wanted && (w || numbered(all, q, wanted))))
         return E_EXISTS;
-    if (!w && !(w = new_watch(all, q, file, wanted ? wanted : q->last_number + 1)))
+    if (!w)
+        w = new_watch(all, q, file, wanted ? wanted : q->last_number + 1);
+    if (!w)
         return E_FULL;
     w->mask = (mask & IN_MASK_ADD ? w->mask : 0) | (mask & KEPT_BITS);
     *number = w->number;
@@ -198,7 +201,7 @@ err_t vfs_watch_remove(struct vfs_events *all, struct vfs_queue *q, uint32_t num
 void vfs_watches_move(struct vfs_events *all, struct file_key from, struct file_key to)
 {
     ASSERT(from.space != to.space);
-    for (struct vfs_watch *w; (w = next_on(all, from, NULL));) {
+    for (struct vfs_watch *w = next_on(all, from, NULL); w; w = next_on(all, from, NULL)) {
         hash_remove(&all->by_file, &w->by_file);
         w->file = to;
         hash_insert(&all->by_file, &w->by_file, hash_of(to.space, to.id));

@@ -120,7 +120,9 @@ static err_t check_mode(const struct vfs *v, const struct vfs_node *node, uint32
 
 err_t vfs_ids_check_search(const struct vfs *v, const struct vfs_node *directory)
 {
-    return v->ids->flags & FILE_IDS_SEARCH ? check_mode(v, directory, MAY_SEARCH) : E_OK;
+    if (v->ids->flags & FILE_IDS_SEARCH)
+        return check_mode(v, directory, MAY_SEARCH);
+    return E_OK;
 }
 
 err_t vfs_ids_check_wanted(const struct vfs *v, const struct vfs_node *node)
@@ -147,7 +149,9 @@ err_t vfs_ids_check_name(const struct vfs *v, const struct vfs_place *p)
 static err_t check_new_parent(const struct vfs *v, const struct vfs_place *moved, const struct vfs_place *to)
 {
     const bool has_new_parent = moved->node.kind == FILE_DIRECTORY && moved->directory.id != to->directory.id;
-    return has_new_parent && v->ids->flags & FILE_IDS_RESTRICTED ? check_mode(v, &moved->node, MAY_WRITE) : E_OK;
+    if (has_new_parent && v->ids->flags & FILE_IDS_RESTRICTED)
+        return check_mode(v, &moved->node, MAY_WRITE);
+    return E_OK;
 }
 
 err_t vfs_ids_check_rename(const struct vfs *v, const struct vfs_pair *pair, bool exchanges)
@@ -155,7 +159,9 @@ err_t vfs_ids_check_rename(const struct vfs *v, const struct vfs_pair *pair, boo
     TRY(vfs_ids_check_name(v, &pair->from));
     TRY(vfs_ids_check_name(v, &pair->to));
     TRY(check_new_parent(v, &pair->from, &pair->to));
-    return exchanges ? check_new_parent(v, &pair->to, &pair->from) : E_OK;
+    if (exchanges)
+        return check_new_parent(v, &pair->to, &pair->from);
+    return E_OK;
 }
 
 /* ---- owners ---- */

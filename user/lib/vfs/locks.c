@@ -32,8 +32,10 @@ uint32_t vfs_lock_carve(const struct vfs_lock *held, struct vfs_lock *wanted, st
         return 1;
     if (held->type == wanted->type &&
         (overlap(held, wanted) || directly_before(held, wanted) || directly_before(wanted, held))) {
-        wanted->first = held->first < wanted->first ? held->first : wanted->first;
-        wanted->last = held->last > wanted->last ? held->last : wanted->last;
+        if (held->first < wanted->first)
+            wanted->first = held->first;
+        if (held->last > wanted->last)
+            wanted->last = held->last;
         return 0;
     }
     if (!overlap(held, wanted))

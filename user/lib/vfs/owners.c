@@ -59,7 +59,9 @@ err_t owners_check_search(const char *path, uint32_t user, struct owners_tree tr
     const struct vfs v = {.ops = &ops, .tree = &(struct described){.tree = tree}, .user = user};
     if (!user)
         return E_OK;
-    return path[0] == '/' ? vfs_walk(&v, PATH(path), &(struct vfs_place){0}) : E_INVALID;
+    if (path[0] != '/')
+        return E_INVALID;
+    return vfs_walk(&v, PATH(path), &(struct vfs_place){0});
 }
 
 /* The server then calls owners_check_change. */

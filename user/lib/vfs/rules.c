@@ -149,7 +149,9 @@ err_t vfs_remove(const struct vfs *v, const struct vfs_path *path, bool as_direc
         return is_directory(p) ? E_IS_DIRECTORY : E_NOT_DIRECTORY;
     if (v->ids)
         TRY(vfs_ids_check_name(v, p));
-    return vfs_may_remove(v->user, p) ? check_loss(p, as_directory) : E_ACCESS;
+    if (!vfs_may_remove(v->user, p))
+        return E_ACCESS;
+    return check_loss(p, as_directory);
 }
 
 /* ---- two names ---- */

@@ -48,7 +48,9 @@ err_t vfs_serve_advance(struct request *r, const struct directory_advance_in *in
                                           .reached_give = true};
     if (out->head_length > DIRECTORY_ADVANCE_HEAD_MAX)
         return E_TOO_LONG;
-    return stop.has_directory ? directory_handle(r, stop.directory, &out->reached) : E_OK;
+    if (stop.has_directory)
+        return directory_handle(r, stop.directory, &out->reached);
+    return E_OK;
 }
 
 err_t vfs_check_make(const struct directory_make_at_in *in)

@@ -62,5 +62,7 @@ err_t vfs_dispatch_with_ids(const struct service *service, struct request *r)
     if (takes_ids(TAG_OP(r->in.tag) & ~FILE_IDS_OP))
         TRY(detach_ids(&r->in));
     TRY(service->dispatch(service->handlers, r));
-    return TAG_OP(r->in.tag) == FILE_OP_ATTRIBUTES ? check_described(r) : E_OK;
+    if (TAG_OP(r->in.tag) == FILE_OP_ATTRIBUTES)
+        return check_described(r);
+    return E_OK;
 }

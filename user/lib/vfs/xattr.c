@@ -154,5 +154,7 @@ err_t vfs_xattr(struct vfs_xattr_call *call, const struct vfs_node *file, const 
     TRY(check_access(call, file));
     if (call->action == XATTR_ACTION_SAVE)
         return put(call, stored);
-    return call->action == XATTR_ACTION_LOAD ? load(call, argument) : act_on_name(call, stored, argument);
+    if (call->action == XATTR_ACTION_LOAD)
+        return load(call, argument);
+    return act_on_name(call, stored, argument);
 }

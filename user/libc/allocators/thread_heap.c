@@ -105,8 +105,11 @@ static void settle(struct thread_heap *heap)
 static void open_heap(void)
 {
     ASSERT(!own && !is_paused);
-    if (!barrier_page && (barrier_page = libc_slot_map(PAGE_BYTES)))
-        mimalloc_start();
+    if (!barrier_page) {
+        barrier_page = libc_slot_map(PAGE_BYTES);
+        if (barrier_page)
+            mimalloc_start();
+    }
     struct thread_heap *heap = barrier_page ? mi_malloc(sizeof *heap) : NULL;
     if (!heap)
         return;

@@ -14,7 +14,9 @@ ssize_t preadv2(int fd, const struct iovec *pieces, int count, off_t offset, int
 {
     if (flags & ~KNOWN_RWF)
         return libc_fail(EOPNOTSUPP);
-    return offset == -1 ? readv(fd, pieces, count) : preadv(fd, pieces, count, offset);
+    if (offset == -1)
+        return readv(fd, pieces, count);
+    return preadv(fd, pieces, count, offset);
 }
 
 ssize_t pwritev2(int fd, const struct iovec *pieces, int count, off_t offset, int flags)

@@ -54,7 +54,8 @@ static err_t place_fixed_contents(struct mapping *m, const struct contents *c)
     if (err || !present)
         return err;
     m->flags = (m->flags & ~MAP_FIXED_NOREPLACE) | MAP_FIXED;
-    if ((err = mapping_place(m, c->memory, c->offset, present)))
+    err = mapping_place(m, c->memory, c->offset, present);
+    if (err)
         os_vm_unmap(os_process(), m->at, m->bytes);
     return err;
 }

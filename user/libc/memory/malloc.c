@@ -37,7 +37,9 @@ __attribute__((noinline)) void *libc_shared_heap_malloc(size_t bytes)
 
 void *libc_malloc(size_t bytes)
 {
-    return libc_thread_heap_malloc ? libc_thread_heap_malloc(bytes) : libc_shared_heap_malloc(bytes);
+    if (libc_thread_heap_malloc)
+        return libc_thread_heap_malloc(bytes);
+    return libc_shared_heap_malloc(bytes);
 }
 
 static __attribute__((noinline)) void free_in_shared_heap(void *block)
@@ -149,7 +151,8 @@ REPLACEABLE int posix_memalign(void **at, size_t alignment, size_t bytes)
     int before = errno;
     void *made = aligned_alloc(alignment, bytes);
     errno = before;
-    *at = made ? made : *at;
+    if (made)
+        *at = made;
     return made ? 0 : ENOMEM;
 }
 
@@ -180,7 +183,9 @@ void _free_r(struct _reent *thread, void *block)
 
 size_t _malloc_usable_size_r(struct _reent *thread, void *block)
 {
-    return is_in_thread_heap(block) ? libc_thread_heap_usable_size(block) : heap_usable_size(thread, block);
+    if (is_in_thread_heap(block))
+        return libc_thread_heap_usable_size(block);
+    return heap_usable_size(thread, block);
 }
 
 struct mallinfo _mallinfo_r(struct _reent *thread)

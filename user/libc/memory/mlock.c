@@ -28,7 +28,9 @@ static int change_lock(const void *address, size_t length, bool locks, bool allo
                    bytes = pages_up(length + skew);
     if (at + bytes < at)
         return libc_fail(EINVAL);
-    const int error = locks ? lock_error(bytes - marked_bytes(MARK_LOCKED, at, bytes), ENOMEM) : 0;
+    int error = 0;
+    if (locks)
+        error = lock_error(bytes - marked_bytes(MARK_LOCKED, at, bytes), ENOMEM);
     if (error)
         return libc_fail(error);
     if (pages_apply((void *)at, bytes, allocates ? PAGES_READABLE : PAGES_CHECK) ||
@@ -44,7 +46,9 @@ int mlock(const void *at, size_t bytes)
 
 __attribute__((weak)) int mlock2(const void *at, size_t bytes, unsigned flags)
 {
-    return flags & ~(unsigned)MLOCK_ONFAULT ? libc_fail(EINVAL) : change_lock(at, bytes, true, !flags);
+    if (flags & ~(unsigned)MLOCK_ONFAULT)
+        return libc_fail(EINVAL);
+    return change_lock(at, bytes, true, !flags);
 }
 
 int munlock(const void *at, size_t bytes)

@@ -100,7 +100,9 @@ static int map(struct mapping *m, int fd)
     if ((m->flags & (MAP_NORESERVE | MAP_SHARED)) == MAP_NORESERVE && (m->protection & PROT_WRITE) &&
         !data_may_grow(m->bytes))
         return libc_fail(ENOMEM);
-    const int error = (m->flags & MAP_LOCKED) || future_locks ? lock_error(m->bytes, EAGAIN) : 0;
+    int error = 0;
+    if ((m->flags & MAP_LOCKED) || future_locks)
+        error = lock_error(m->bytes, EAGAIN);
     if (error)
         return libc_fail(error);
     if (m->flags & MAP_ANONYMOUS)
@@ -141,7 +143,12 @@ void *mmap(void *at, size_t bytes, int protection, int flags, int fd, off_t offs
         return map_failed(EINVAL);
     if (offset < 0 && !(flags & MAP_ANONYMOUS))
         return map_failed(EOVERFLOW);
-    if ((flags & MAP_32BIT) && !fixed ? map_low(&m, fd) : map(&m, fd))
+    bool failed;
+    if ((flags & MAP_32BIT) && !fixed)
+        failed = map_low(&m, fd);
+    else
+        failed = map(&m, fd);
+    if (failed)
         return MAP_FAILED;
     mapping_populate(&m);
     return (void *)m.at;
@@ -222,7 +229,9 @@ int mprotect(void *at, size_t bytes, int protection)
         return libc_fail(EINVAL);
     if (pages_apply(at, bytes, PAGES_CHECK) || !bytes)
         return bytes || (uint64_t)at % PAGE_BYTES ? -1 : 0;
-    err_t err = protection & PROT_WRITE ? views_allow_stores((uint64_t)at, pages_up(bytes)) : E_OK;
+    err_t err = E_OK;
+    if (protection & PROT_WRITE)
+        err = views_allow_stores((uint64_t)at, pages_up(bytes));
     if (!err)
         err = os_vm_protect(os_process(), (uint64_t)at, pages_up(bytes), access_of(protection));
     return libc_result(err == E_NO_RIGHT ? E_ACCESS : err);

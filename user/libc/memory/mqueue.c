@@ -85,8 +85,12 @@ static int enter(mqd_t fd, struct visit *v)
             v->queue = (struct queue *)at;
         os_handle_close(memory);
     }
-    if (!v->queue || v->queue->magic != MAGIC || (v->capacity = v->queue->capacity) > MESSAGES_MAX ||
-        bytes != bytes_of(v->capacity, v->message_bytes = v->queue->message_bytes)) {
+    const bool is_queue = v->queue && v->queue->magic == MAGIC;
+    if (is_queue) {
+        v->capacity = v->queue->capacity;
+        v->message_bytes = v->queue->message_bytes;
+    }
+    if (!is_queue || v->capacity > MESSAGES_MAX || bytes != bytes_of(v->capacity, v->message_bytes)) {
         unmap(v);
         return EBADF;
     }
@@ -104,7 +108,8 @@ static long count_messages(const struct visit *v)
 {
     long count = 0;
     for (uint32_t i = 0; i < v->capacity; i++)
-        count += v->queue->slots[i].serial != 0;
+        if (v->queue->slots[i].serial != 0)
+            count++;
     return count;
 }
 
@@ -153,10 +158,16 @@ mqd_t mq_open(const char *name, int flags, ...)
         return -1;
     va_start(arguments, flags);
     int error = 0;
-    if (flags & O_CREAT)
-        error = access(path, F_OK) == 0 ? EEXIST : create(path, arguments);
+    if (flags & O_CREAT) {
+        if (access(path, F_OK) == 0)
+            error = EEXIST;
+        else
+            error = create(path, arguments);
+    }
     va_end(arguments);
-    return error && (error != EEXIST || (flags & O_EXCL)) ? libc_fail(error) : open_as(path, flags);
+    if (error && (error != EEXIST || (flags & O_EXCL)))
+        return libc_fail(error);
+    return open_as(path, flags);
 }
 
 int mq_close(mqd_t fd)
@@ -175,7 +186,9 @@ int mq_unlink(const char *name)
 int mq_setattr(mqd_t fd, const struct mq_attr *attributes, struct mq_attr *before)
 {
     struct visit v;
-    const int error = attributes && (attributes->mq_flags & ~O_NONBLOCK) ? EINVAL : enter(fd, &v);
+    int error = EINVAL;
+    if (!attributes || !(attributes->mq_flags & ~O_NONBLOCK))
+        error = enter(fd, &v);
     if (error)
         return libc_fail(error);
     const struct mq_attr old = {v.file->flags & O_NONBLOCK, v.capacity, v.message_bytes, count_messages(&v), {0}};
@@ -301,9 +314,13 @@ static int try_receive(const struct visit *v, struct transfer *t)
 static err_t try_or_wait(mqd_t fd, struct transfer *t, bool sends, int *error)
 {
     struct visit v;
-    if ((*error = enter(fd, &v)))
+    *error = enter(fd, &v);
+    if (*error)
         return E_OK;
-    *error = sends ? try_send(&v, t) : try_receive(&v, t);
+    if (sends)
+        *error = try_send(&v, t);
+    else
+        *error = try_receive(&v, t);
     const bool waits = *error == EAGAIN && !(v.file->flags & O_NONBLOCK);
     if (waits && t->until && (!timespec_valid(t->until) || t->until->tv_sec < 0))
         *error = EINVAL;
@@ -319,7 +336,9 @@ static err_t try_or_wait(mqd_t fd, struct transfer *t, bool sends, int *error)
         err = os_futex_wait(futex, seen, t->until ? deadline_of(CLOCK_REALTIME, t->until) : DEADLINE_NEVER);
     unmap(&v);
     *error = libc_errno(err);
-    return err ? err : E_AGAIN;
+    if (err)
+        return err;
+    return E_AGAIN;
 }
 
 /* Blocks. */
@@ -337,7 +356,9 @@ static int transfer(mqd_t fd, struct transfer *t, bool sends)
 int mq_timedsend(mqd_t fd, const char *message, size_t bytes, unsigned priority, const struct timespec *until)
 {
     struct transfer t = {(char *)message, bytes, priority, until};
-    return priority >= MQ_PRIO_MAX ? libc_fail(EINVAL) : transfer(fd, &t, true);
+    if (priority >= MQ_PRIO_MAX)
+        return libc_fail(EINVAL);
+    return transfer(fd, &t, true);
 }
 
 int mq_send(mqd_t fd, const char *message, size_t bytes, unsigned priority)

@@ -129,7 +129,9 @@ sem_t *sem_open(const char *name, int flags, ...)
     if (named_path(".sem.", name, path))
         return SEM_FAILED;
     va_start(arguments, flags);
-    int error = flags & O_CREAT ? create(path, arguments) : 0;
+    int error = 0;
+    if (flags & O_CREAT)
+        error = create(path, arguments);
     va_end(arguments);
     int fd = error && (error != EEXIST || (flags & O_EXCL)) ? libc_fail(error) : open(path, O_RDWR | O_CLOEXEC);
     if (fd < 0)
@@ -145,7 +147,7 @@ int sem_close(sem_t *semaphore)
 {
     struct open_semaphore **link = &semaphores, *s;
     os_mutex_lock(&lock);
-    while ((s = *link) && s->at != semaphore)
+    for (s = *link; s && s->at != semaphore; s = *link)
         link = &s->next;
     int result = s ? 0 : libc_fail(EINVAL);
     if (s && --s->opens == 0) {

@@ -1,6 +1,7 @@
 /* MAP_SHARED of a file that another node serves, as /tmp is under `on`. Memory cannot cross nodes, so the processes of
  * this node share a replica (os/replica.h). Only the bytes that one side changed are copied to the other. */
 #include <abi/net_mounts.h>
+#include <base/try.h>
 #include <idl/file.h>
 #include <idl/process.h>
 #include <os/service.h>
@@ -60,7 +61,10 @@ err_t replica_sync(const struct view *v, uint64_t offset, uint64_t bytes, bool r
     for (uint64_t at = offset; !err && at < offset + bytes && at < size; at += PAGE_BYTES) {
         (void)os_mutex_lock_until(&replica->lock, os_deadline_ms(LOCK_MS));
         const uint32_t part = (uint32_t)MIN(size - at, PAGE_BYTES);
-        err = v->stores ? save_page(v, at, part) : E_OK;
+        if (v->stores)
+            err = save_page(v, at, part);
+        else
+            err = E_OK;
         if (!err && refresh)
             err = refresh_page(v, at, part);
         os_mutex_unlock(&replica->lock);
@@ -75,15 +79,15 @@ err_t replica_open(struct view *v, const struct stat *status)
     handle_t fresh;
     if (!file_device_is_shared(status->st_dev))
         os_handle_info(libc_names(), &names);
-    err_t err = os_create(os_budget(), OBJECT_MEMORY, sizeof(struct replica), MEMORY_SHARED, 0, &fresh);
-    if (err)
-        return err;
+    TRY(os_create(os_budget(), OBJECT_MEMORY, sizeof(struct replica), MEMORY_SHARED, 0, &fresh));
     v->device = LAYOUT_MARK | (names.serial << 16 ^ status->st_dev);
     v->inode = status->st_ino;
-    err = process_shared(libc_process_server(), DEADLINE_NEVER, v->device, v->inode, fresh, &v->replica.handle,
-                         &v->token);
+    err_t err = process_shared(libc_process_server(), DEADLINE_NEVER, v->device, v->inode, fresh, &v->replica.handle,
+                               &v->token);
     os_handle_close(fresh);
-    return err ? err : os_memory_attach(v->replica.handle, VM_READ | VM_WRITE, &v->replica);
+    if (err)
+        return err;
+    return os_memory_attach(v->replica.handle, VM_READ | VM_WRITE, &v->replica);
 }
 
 err_t replica_protect(const struct view *v)

@@ -40,8 +40,9 @@ static void count_run(uint64_t at, uint64_t pages, const uint8_t *states, struct
     const uint64_t locked = marked_bytes(MARK_LOCKED, at, pages * PAGE_BYTES) / PAGE_BYTES;
     for (uint64_t i = 0; i < pages; i++) {
         counts->pages[states[i]]++;
-        if (locked && states[i] >= RESIDENCE_VIEWED)
-            counts->locked_pages += locked == pages || marked_bytes(MARK_LOCKED, at + i * PAGE_BYTES, PAGE_BYTES);
+        if (locked && states[i] >= RESIDENCE_VIEWED &&
+            (locked == pages || marked_bytes(MARK_LOCKED, at + i * PAGE_BYTES, PAGE_BYTES)))
+            counts->locked_pages++;
     }
 }
 
@@ -50,7 +51,11 @@ bool shoal_count_pages(uint64_t start, uint64_t end, struct shoal_page_counts *c
     uint8_t states[RESIDENCE_PAGES] = {0};
     struct sys_result run = {0};
     *counts_out = (struct shoal_page_counts){0};
-    for (uint64_t at = start; at < end && !(run = describe(at, end, states)).err; at += run.value * PAGE_BYTES)
+    for (uint64_t at = start; at < end; at += run.value * PAGE_BYTES) {
+        run = describe(at, end, states);
+        if (run.err)
+            break;
         count_run(at, run.value, states, counts_out);
+    }
     return run.err != E_BAD_SYSCALL;
 }

@@ -213,7 +213,8 @@ struct search {
 static void count_down(int id, const struct stat *status, void *context)
 {
     struct search *search = context;
-    search->id = search->index-- == 0 ? id : search->id;
+    if (search->index-- == 0)
+        search->id = id;
 }
 
 int sysv_id_at(const char *family, int index)
@@ -274,13 +275,18 @@ static int open_object(const char *family, int id, size_t least_bytes, struct sy
 
 int sysv_enter(const char *family, int id, unsigned access, size_t least_bytes, struct sysv_visit *v)
 {
-    int error = id < 0 ? EINVAL : open_object(family, id, least_bytes, v);
+    int error = EINVAL;
+    if (id >= 0)
+        error = open_object(family, id, least_bytes, v);
     if (error)
         return error == EACCES && access == SYSV_OWN ? EPERM : error;
     struct sysv_object *o = v->object;
     signals_hold();
     shared_lock(&o->lock);
-    error = o->removed ? EINVAL : sysv_check_access(&o->permissions, access);
+    if (o->removed)
+        error = EINVAL;
+    else
+        error = sysv_check_access(&o->permissions, access);
     if (error)
         sysv_leave(v);
     return error;
@@ -307,8 +313,9 @@ int sysv_await(const struct sysv_visit *v, uint64_t deadline, int32_t *thread)
     const uint32_t seen = o->changes;
     shared_unlock(&o->lock);
     held_locks_of(os_ipc_buffer())->word = (uint64_t)thread;
-    const err_t err =
-        signal_control_of(os_ipc_buffer())->due ? E_INTERRUPTED : os_futex_wait(&o->changes, seen, deadline);
+    err_t err = E_INTERRUPTED;
+    if (!signal_control_of(os_ipc_buffer())->due)
+        err = os_futex_wait(&o->changes, seen, deadline);
     shared_lock(&o->lock);
     if (o->removed)
         return EIDRM;

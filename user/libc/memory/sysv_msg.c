@@ -4,6 +4,7 @@
  * Each message in turn is claimed by the oldest waiting receiver that wants it and has no claim yet. It stays in the
  * area until that thread runs, but no other call sees it. Claims are computed again after each change, which never
  * leaves a receiver without one that had one. */
+#include <base/try.h>
 #include <string.h>
 #include <sys/msg.h>
 #include <sys/param.h>
@@ -116,8 +117,12 @@ static void assign_messages(struct queue *q, struct line *line)
     }
     for (struct cursor c = first_message(q); next_message(&c);) {
         struct receiver *r;
-        while ((r = oldest_receiver(line, c.header)) && !r->is_checked && sysv_has_ended(r->pid))
+        for (;;) {
+            r = oldest_receiver(line, c.header);
+            if (!r || r->is_checked || !sysv_has_ended(r->pid))
+                break;
             r->thread = 0;
+        }
         if (r) {
             r->claim = (uint16_t)c.at;
             r->is_checked = true;
@@ -263,7 +268,12 @@ static int try_receive(const struct sysv_visit *v, struct transfer *t, struct re
 {
     struct queue *q = v->object;
     struct cursor c;
-    if (t->flags & MSG_COPY ? !find_by_position(v, t->type, &c) : !find_message(v, t, own, &c))
+    bool is_missing;
+    if (t->flags & MSG_COPY)
+        is_missing = !find_by_position(v, t->type, &c);
+    else
+        is_missing = !find_message(v, t, own, &c);
+    if (is_missing)
         return EAGAIN;
     if (c.header.bytes > t->bytes && !(t->flags & MSG_NOERROR))
         return E2BIG;
@@ -311,33 +321,41 @@ static int receive_message(const struct sysv_visit *v, struct transfer *t)
 {
     struct receiver *own = NULL;
     int error, wait_error = 0;
-    while ((error = try_receive(v, t, own)) == EAGAIN && !wait_error && !(t->flags & IPC_NOWAIT)) {
+    for (;;) {
+        error = try_receive(v, t, own);
+        if (error != EAGAIN || wait_error || t->flags & IPC_NOWAIT)
+            break;
         if (!own)
             own = join_line(line_of(v), t);
         wait_error = sysv_await(v, DEADLINE_NEVER, own ? &own->thread : NULL);
     }
     if (own)
         own->thread = 0;
-    return error == EAGAIN && wait_error ? wait_error : error;
+    if (error == EAGAIN && wait_error)
+        return wait_error;
+    return error;
 }
 
 static int send_message(const struct sysv_visit *v, const struct transfer *t)
 {
-    int error;
-    do
-        error = try_send(v, t);
-    while (error == EAGAIN && !(t->flags & IPC_NOWAIT) && !(error = sysv_await(v, DEADLINE_NEVER, NULL)));
-    return error;
+    for (;;) {
+        const int error = try_send(v, t);
+        if (error != EAGAIN || t->flags & IPC_NOWAIT)
+            return error;
+        TRY(sysv_await(v, DEADLINE_NEVER, NULL));
+    }
 }
 
 static int transfer(void *context)
 {
     struct transfer *t = context;
     struct sysv_visit v;
-    int error = sysv_enter(FAMILY, t->id, t->access, sizeof(struct queue), &v);
-    if (error)
-        return error;
-    error = t->access == SYSV_WRITE ? send_message(&v, t) : receive_message(&v, t);
+    TRY(sysv_enter(FAMILY, t->id, t->access, sizeof(struct queue), &v));
+    int error;
+    if (t->access == SYSV_WRITE)
+        error = send_message(&v, t);
+    else
+        error = receive_message(&v, t);
     sysv_leave(&v);
     return error;
 }
@@ -346,7 +364,9 @@ int msgsnd(int id, const void *message, size_t bytes, int flags)
 {
     struct transfer t = {id, flags, SYSV_WRITE, (char *)message, bytes, 0};
     memcpy(&t.type, message, sizeof t.type);
-    const int error = bytes > MESSAGE_BYTES_MAX || t.type < 1 ? EINVAL : sysv_run(transfer, &t);
+    int error = EINVAL;
+    if (bytes <= MESSAGE_BYTES_MAX && t.type >= 1)
+        error = sysv_run(transfer, &t);
     return error ? libc_fail(error) : 0;
 }
 
@@ -375,9 +395,9 @@ static int control(const struct sysv_visit *v, int id, int command, struct msqid
     }
     if (command != IPC_SET)
         return EINVAL;
-    const int error = buffer->msg_qbytes > QUEUE_BYTES_MAX ? EPERM : sysv_set(v, &buffer->msg_perm);
-    if (error)
-        return error;
+    if (buffer->msg_qbytes > QUEUE_BYTES_MAX)
+        return EPERM;
+    TRY(sysv_set(v, &buffer->msg_perm));
     sysv_announce(v);
     q->capacity = (uint32_t)buffer->msg_qbytes;
     return 0;
@@ -406,8 +426,11 @@ static int describe_all(struct msginfo *to)
 int msgctl(int id, int command, struct msqid_ds *buffer)
 {
     struct sysv_visit v;
-    if (command == IPC_INFO || command == MSG_INFO)
-        return id < 0 ? libc_fail(EINVAL) : describe_all((struct msginfo *)buffer);
+    if (command == IPC_INFO || command == MSG_INFO) {
+        if (id < 0)
+            return libc_fail(EINVAL);
+        return describe_all((struct msginfo *)buffer);
+    }
     const bool by_index = command == MSG_STAT || command == MSG_STAT_ANY;
     const unsigned access = command == IPC_RMID || command == IPC_SET ? SYSV_OWN : SYSV_READ;
     if (by_index)

@@ -7,6 +7,7 @@
  * - A waiter's request is a REQUEST record, followed by an OPERATION record for each operation. Whoever serves it
  *   applies the operations and sets IS_SERVED in one change. Only the waiter finds its own errors.
  * - Requests give way when a record of another kind is needed. */
+#include <base/try.h>
 #include <os/service.h>
 #include <stdarg.h>
 #include <string.h>
@@ -410,7 +411,8 @@ static int await_change(const struct sysv_visit *v, const struct request *reques
     }
     if (w->head || w->has_swept)
         error = sysv_await(v, MIN(request->deadline, check), w->head ? &w->head->thread : NULL);
-    r->count -= r->pid == getpid() && r->count > 0;
+    if (r->pid == getpid() && r->count > 0)
+        r->count--;
     return error;
 }
 
@@ -465,11 +467,10 @@ static int operate(void *context)
     struct sysv_visit v;
     unsigned access = SYSV_READ;
     for (size_t i = 0; i < request->count; i++)
-        access = request->operations[i].sem_op ? SYSV_WRITE : access;
-    int error = sysv_enter(FAMILY, request->id, access, sizeof(struct set), &v);
-    if (error)
-        return error;
-    error = operate_on(&v, request);
+        if (request->operations[i].sem_op)
+            access = SYSV_WRITE;
+    TRY(sysv_enter(FAMILY, request->id, access, sizeof(struct set), &v));
+    int error = operate_on(&v, request);
     sysv_leave(&v);
     return error;
 }
@@ -520,8 +521,8 @@ static int count_waiters(struct set *s, uint32_t semaphore, enum record_kind kin
             continue;
         for_each_operation(op, s, r)
         {
-            count -=
-                (op->operation & IS_BLOCKING) && op->semaphore == semaphore && awaited_by((short)op->operation) == kind;
+            if ((op->operation & IS_BLOCKING) && op->semaphore == semaphore && awaited_by((short)op->operation) == kind)
+                count--;
         }
     }
     return MAX(count, 0);
@@ -541,8 +542,9 @@ static int control_one(const struct sysv_visit *v, uint32_t number, int command,
     case GETZCNT:
         return count_waiters(s, number, command == GETNCNT ? AWAITS_INCREASE : AWAITS_ZERO);
     case SETVAL:
-        return value < 0 || value > VALUE_MAX ? -ERANGE
-                                              : set_values(v, number, 1, &(unsigned short){(unsigned short)value});
+        if (value < 0 || value > VALUE_MAX)
+            return -ERANGE;
+        return set_values(v, number, 1, &(unsigned short){(unsigned short)value});
     default:
         return -EINVAL;
     }
@@ -626,8 +628,11 @@ int semctl(int id, int number, int command, ...)
     va_start(rest, command);
     const union argument argument = va_arg(rest, union argument); /* without one, it is a register that is not used */
     va_end(rest);
-    if (command == IPC_INFO || command == SEM_INFO)
-        return id < 0 ? libc_fail(EINVAL) : describe_all(command, argument.limits);
+    if (command == IPC_INFO || command == SEM_INFO) {
+        if (id < 0)
+            return libc_fail(EINVAL);
+        return describe_all(command, argument.limits);
+    }
     if (command == SEM_STAT || command == SEM_STAT_ANY)
         id = sysv_id_at(FAMILY, id);
     const int error = sysv_enter(FAMILY, id, access_for(command), sizeof(struct set), &v);

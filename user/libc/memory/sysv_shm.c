@@ -28,7 +28,10 @@ void attachments_replace(uint64_t at, uint64_t bytes, uint64_t from)
     if (!__atomic_load_n(&attachments, __ATOMIC_RELAXED))
         return;
     libc_lock();
-    for (struct attachment **link = &attachments; (a = *link);) {
+    for (struct attachment **link = &attachments;;) {
+        a = *link;
+        if (!a)
+            break;
         if (a->at != from && a->at - at < bytes) {
             *link = a->next;
             a->next = replaced;
@@ -40,7 +43,7 @@ void attachments_replace(uint64_t at, uint64_t bytes, uint64_t from)
         link = &a->next;
     }
     libc_unlock();
-    while ((a = replaced)) {
+    for (a = replaced; a; a = replaced) {
         replaced = a->next;
         libc_free(a);
     }
@@ -206,16 +209,22 @@ static int change(handle_t file, struct shmid_ds *header, const struct ipc_perm 
 {
     const int error = sysv_set_permissions(&header->shm_perm, wanted, file, file_mode_of(wanted->mode));
     header->shm_ctime = time(NULL);
-    return error ? libc_fail(error) : sysv_write(file, 0, header, sizeof *header);
+    if (error)
+        return libc_fail(error);
+    return sysv_write(file, 0, header, sizeof *header);
 }
 
 /* Nothing is ever paged out, so only the mode changes. */
 static int change_lock(handle_t file, struct shmid_ds *header, bool locks)
 {
     struct ipc_perm *p = &header->shm_perm;
-    const int error = locks ? lock_error(header->shm_segsz, ENOMEM) : 0;
+    int error = 0;
+    if (locks)
+        error = lock_error(header->shm_segsz, ENOMEM);
     p->mode = (p->mode & 0777) | (locks ? SHM_LOCKED : 0);
-    return error ? libc_fail(error) : sysv_write(file, 0, p, sizeof *p);
+    if (error)
+        return libc_fail(error);
+    return sysv_write(file, 0, p, sizeof *p);
 }
 
 static void add_segment(int id, const struct stat *status, void *context)
@@ -276,8 +285,11 @@ static int control(int id, int command, struct shmid_ds *buffer)
 
 int shmctl(int id, int command, struct shmid_ds *buffer)
 {
-    if (command == IPC_INFO || command == SHM_INFO)
-        return id < 0 ? libc_fail(EINVAL) : describe_all(command, buffer);
+    if (command == IPC_INFO || command == SHM_INFO) {
+        if (id < 0)
+            return libc_fail(EINVAL);
+        return describe_all(command, buffer);
+    }
     if (command != SHM_STAT && command != SHM_STAT_ANY)
         return control(id, command, buffer);
     id = sysv_id_at(FAMILY, id);

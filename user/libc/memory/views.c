@@ -2,6 +2,7 @@
  * serves. They are committed by msync, munmap, exec and exit, which also report a failure. Mappings of /tmp need none
  * of this. */
 #include <abi/fs.h>
+#include <base/try.h>
 #include <idl/file.h>
 #include <stdlib.h>
 #include <sys/param.h>
@@ -59,8 +60,11 @@ static err_t each_view(uint64_t at, uint64_t bytes, view_action *action)
     for (struct region_info r = {.end = at}; region_next(r.end, at + bytes, &r);) {
         struct view *v = r.flags & VM_PRIVATE ? NULL : view_with(r.memory);
         uint64_t low = MAX(r.start, at), high = MIN(r.end, at + bytes);
-        err_t err = v && r.start != (uint64_t)v->replica.at ? action(v, r.offset + (low - r.start), high - low) : E_OK;
-        first = first ? first : err;
+        err_t err = E_OK;
+        if (v && r.start != (uint64_t)v->replica.at)
+            err = action(v, r.offset + (low - r.start), high - low);
+        if (!first)
+            first = err;
     }
     return first;
 }
@@ -89,7 +93,10 @@ static void view_free(struct view *v)
 
 static void free_unmapped(void)
 {
-    for (struct view **link = &views, *v; (v = *link);) {
+    for (struct view **link = &views, *v;;) {
+        v = *link;
+        if (!v)
+            break;
         if (v->mapped_bytes) {
             link = &v->next;
         } else {
@@ -118,7 +125,9 @@ static err_t write_back(struct view *v, uint64_t offset, uint64_t bytes)
 {
     if (!v->stores)
         return E_OK;
-    err_t err = v->replica.at ? replica_sync(v, offset, bytes, false) : E_OK;
+    err_t err = E_OK;
+    if (v->replica.at)
+        err = replica_sync(v, offset, bytes, false);
     if (!err)
         err = file_sync(v->file->handle, DEADLINE_NEVER);
     if (err == E_BAD_SYSCALL)
@@ -128,8 +137,8 @@ static err_t write_back(struct view *v, uint64_t offset, uint64_t bytes)
 
 static err_t synchronize(struct view *v, uint64_t offset, uint64_t bytes)
 {
-    err_t err = write_back(v, offset, bytes);
-    return err ? err : load(v, offset, bytes);
+    TRY(write_back(v, offset, bytes));
+    return load(v, offset, bytes);
 }
 
 static err_t prepare_to_leave(struct view *v, uint64_t offset, uint64_t bytes)
@@ -143,9 +152,9 @@ static err_t allow_stores(struct view *v, uint64_t offset, uint64_t bytes)
 {
     if (v->stores || !file_may_store(v->file))
         return E_OK;
-    err_t err = v->claims ? file_lock(v->file->handle, DEADLINE_NEVER, FILE_LOCK_EXCLUSIVE, false, FS_LOCK_MAPPING, 0,
-                                      UINT64_MAX)
-                          : E_OK;
+    err_t err = E_OK;
+    if (v->claims)
+        err = file_lock(v->file->handle, DEADLINE_NEVER, FILE_LOCK_EXCLUSIVE, false, FS_LOCK_MAPPING, 0, UINT64_MAX);
     if (!err && v->replica.at)
         err = replica_protect(v);
     if (err)
@@ -163,8 +172,14 @@ static err_t view_get(const struct stat *status, handle_t memory, struct view **
     struct view *v = calloc(1, sizeof *v);
     if (!v)
         return E_NO_MEMORY;
-    const err_t err = memory ? os_handle_dup(memory, RIGHT_INFO, &v->memory) : replica_open(v, status);
-    if (err || (*out = view_with(serial_of(memory ? memory : v->replica.handle)))) {
+    err_t err;
+    if (memory)
+        err = os_handle_dup(memory, RIGHT_INFO, &v->memory);
+    else
+        err = replica_open(v, status);
+    if (!err)
+        *out = view_with(serial_of(memory ? memory : v->replica.handle));
+    if (err || *out) {
         view_free(v);
         return err;
     }
@@ -198,7 +213,9 @@ static err_t view_prepare(struct view *v, const struct mapping *m, struct open_f
         return E_NO_MEMORY;
     if ((m->protection & PROT_WRITE) && !v->stores)
         return allow_stores(v, m->offset, m->bytes);
-    return v->replica.at ? load(v, m->offset, m->bytes) : E_OK;
+    if (v->replica.at)
+        return load(v, m->offset, m->bytes);
+    return E_OK;
 }
 
 static err_t place_replica(struct mapping *m, const struct view *v, const struct open_file *file)
@@ -218,11 +235,19 @@ err_t view_map(struct mapping *m, struct open_file *file, const struct stat *sta
     struct view *v;
     enter();
     err_t err = view_get(status, memory, &v);
-    if (!err && !(err = view_prepare(v, m, file)))
+    if (!err)
+        err = view_prepare(v, m, file);
+    if (!err)
         v->mapped_bytes += m->bytes;
     free_unmapped();
     leave();
-    if (err || !(err = memory ? mapping_place(m, memory, m->offset, m->bytes) : place_replica(m, v, file)))
+    if (err)
+        return err;
+    if (memory)
+        err = mapping_place(m, memory, m->offset, m->bytes);
+    else
+        err = place_replica(m, v, file);
+    if (!err)
         return err;
     enter();
     v->leaving_bytes = m->bytes;
@@ -265,7 +290,9 @@ err_t views_grow(const struct region_info *region, uint64_t offset, int64_t byte
         return E_OK;
     enter();
     struct view *v = view_with(region->memory);
-    err_t err = v && bytes > 0 && !v->replica.at ? load(v, offset, (uint64_t)bytes) : E_OK;
+    err_t err = E_OK;
+    if (v && bytes > 0 && !v->replica.at)
+        err = load(v, offset, (uint64_t)bytes);
     if (v && !err)
         v->mapped_bytes += (uint64_t)bytes;
     leave();

@@ -97,7 +97,9 @@ int getifaddrs(struct ifaddrs **list_out)
     static const struct in6_addr loopback = IN6ADDR_LOOPBACK_INIT;
     struct list *list = calloc(1, sizeof *list);
     handle_t net;
-    err_t err = list ? shoal_network(&net) : E_NO_MEMORY;
+    err_t err = E_NO_MEMORY;
+    if (list)
+        err = shoal_network(&net);
     if (!err) {
         add_link(list, LOOPBACK_FLAGS, 0, DEFAULT_MTU);
         add_ipv4(list, LOOPBACK_FLAGS, INADDR_LOOPBACK, 0xff000000);

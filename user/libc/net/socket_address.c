@@ -93,15 +93,20 @@ int socket_create_path(struct open_file *file, const struct socket_address *addr
     if (!has_path(address))
         return 0;
     err_t err = socket_reference(file->handle, DEADLINE_NEVER, &name.endpoint);
-    if (err != E_OK)
-        return socket_setting(file, SOCKET_FAMILY) > SOCKET_UNIX ? EAFNOSUPPORT : socket_errno(err);
+    if (err != E_OK) {
+        if (socket_setting(file, SOCKET_FAMILY) > SOCKET_UNIX)
+            return EAFNOSUPPORT;
+        return socket_errno(err);
+    }
     err = file_make(AT_FDCWD, path_of(address, path), name);
     os_handle_close(name.endpoint);
     if (err == E_OK)
         return 0;
     if (err == E_NOT_SUPPORTED)
         return EOPNOTSUPP;
-    return err == E_EXISTS ? EADDRINUSE : libc_errno(err);
+    if (err == E_EXISTS)
+        return EADDRINUSE;
+    return libc_errno(err);
 }
 
 static bool is_remote(handle_t handle)
@@ -121,8 +126,11 @@ int socket_destination(const struct open_file *file, const struct sockaddr *addr
     char text[SOCKET_NAME_BYTES + 1];
     const struct path_at path = {AT_FDCWD, path_of(address_out, text), FINAL_TARGET};
     err_t err = path_call(path, FILE_IDS_WANT_WRITE, path_send_open, &reference);
-    if (err != E_OK)
-        return err == E_NO_DEVICE || err == E_GONE || err == E_NODE_BOUND ? ECONNREFUSED : libc_errno(err);
+    if (err != E_OK) {
+        if (err == E_NO_DEVICE || err == E_GONE || err == E_NODE_BOUND)
+            return ECONNREFUSED;
+        return libc_errno(err);
+    }
     err = socket_token(reference.handle, DEADLINE_NEVER, &address_out->token);
     const bool is_elsewhere = is_remote(reference.handle) && !is_remote(file->handle);
     os_handle_close(reference.handle);

@@ -105,8 +105,9 @@ static int take_ipv6(const struct cmsghdr *c, struct socket_details *d)
 {
     if (c->cmsg_type == IPV6_HOPLIMIT || c->cmsg_type == IPV6_TCLASS)
         return take_number(c, c->cmsg_type == IPV6_HOPLIMIT ? SOCKET_DETAIL_HOPS : SOCKET_DETAIL_CLASS, d);
-    return c->cmsg_type == IPV6_PKTINFO ? take_local(c, sizeof(struct in6_pktinfo), 0, sizeof(struct in6_addr), d)
-                                        : EINVAL;
+    if (c->cmsg_type != IPV6_PKTINFO)
+        return EINVAL;
+    return take_local(c, sizeof(struct in6_pktinfo), 0, sizeof(struct in6_addr), d);
 }
 
 int socket_details_import(struct open_file *file, const struct msghdr *message, struct socket_address *to)
@@ -125,8 +126,10 @@ int socket_details_import(struct open_file *file, const struct msghdr *message, 
             return EINVAL;
         if (!ipv6)
             error = take_ipv4(c, to);
+        else if (to->family == SOCKET_IPV6)
+            error = take_ipv6(c, &to->details);
         else
-            error = to->family == SOCKET_IPV6 ? take_ipv6(c, &to->details) : 0;
+            error = 0;
     }
     return error;
 }

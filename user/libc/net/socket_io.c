@@ -102,7 +102,9 @@ static err_t move_once(struct transfer *t, bool writes, err_t (*by_message)(stru
     const struct ring_transfer rest = {t->message->msg_iov, t->done, MIN(t->total - t->done, IPC_LENT_MAX),
                                        !(t->flags & SOCKET_NO_WAIT)};
     err = socket_end_move(t->file, writes, &rest, count_out);
-    return err == E_GONE ? ask_server(t, by_message, count_out) : err;
+    if (err != E_GONE)
+        return err;
+    return ask_server(t, by_message, count_out);
 }
 
 static uint32_t send_flags(const struct transfer *t, uint32_t bytes)
@@ -140,8 +142,11 @@ __attribute__((noinline)) static err_t send_signed(struct transfer *t, handle_t 
         t->sender.pid ? t->sender : (struct socket_sender){(uint32_t)getpid(), getuid(), getgid(), 0};
     struct os_memory buffer;
     t->sign_flag = 0;
-    if (!proof)
-        return t->sender.pid ? E_NOT_PERMITTED : send_by_message(t, sent_out);
+    if (!proof) {
+        if (t->sender.pid)
+            return E_NOT_PERMITTED;
+        return send_by_message(t, sent_out);
+    }
     err_t err = libc_buffer_take(&buffer);
     if (err == E_OK) {
         copy_pieces(t, buffer.at, bytes, GATHER);
@@ -186,7 +191,8 @@ __attribute__((noinline)) static err_t add_to_datagram(struct transfer *t, bool 
         if (!t->address.family &&
             socket_address_of(t->file->handle, DEADLINE_NEVER, true, &t->address, sizeof t->address, NULL))
             return E_SOCKET_NO_DESTINATION;
-        if (!(d = libc_malloc(sizeof *d)))
+        d = libc_malloc(sizeof *d);
+        if (!d)
             return E_NO_MEMORY;
         d->to = t->address;
         d->bytes = 0;
@@ -199,7 +205,9 @@ __attribute__((noinline)) static err_t add_to_datagram(struct transfer *t, bool 
     d->bytes += t->total;
     if (has_more)
         d = __atomic_exchange_n(&t->file->unsent, d, __ATOMIC_ACQ_REL);
-    return d ? send_datagram(t->file, d) : E_OK;
+    if (d)
+        return send_datagram(t->file, d);
+    return E_OK;
 }
 
 static ssize_t send_message(struct open_file *file, const struct msghdr *message, int flags)
@@ -219,12 +227,19 @@ static ssize_t send_message(struct open_file *file, const struct msghdr *message
     }
     while (!error) {
         uint32_t sent = 0;
-        error = t.done == 0 ? socket_pack(file, message, &t.parcel) : 0;
+        if (t.done == 0)
+            error = socket_pack(file, message, &t.parcel);
+        else
+            error = 0;
         if (error)
             break;
         const handle_t proof = t.is_signed ? socket_proof_of_owner(file) : HANDLE_NONE;
         blocking_begin();
-        err_t err = t.is_signed ? send_signed(&t, proof, &sent) : move_once(&t, true, send_by_message, &sent);
+        err_t err;
+        if (t.is_signed)
+            err = send_signed(&t, proof, &sent);
+        else
+            err = move_once(&t, true, send_by_message, &sent);
         if (err != E_OK)
             socket_unpack(file, t.parcel, &(struct msghdr){0}, 0, 0);
         t.parcel = 0;
@@ -299,7 +314,9 @@ static err_t receive_once(struct transfer *t, uint32_t *whole_out)
     const uint32_t bytes = (uint32_t)MIN(t->total - t->done, IPC_LENT_MAX);
     if (t->file->viewer.page && bytes && t->flags & SOCKET_NO_WAIT && viewer_lacks_input(&t->file->viewer))
         return E_AGAIN;
-    err_t err = t->is_signed ? E_SOCKET_SIGNED : move_once(t, false, receive_by_message, whole_out);
+    err_t err = E_SOCKET_SIGNED;
+    if (!t->is_signed)
+        err = move_once(t, false, receive_by_message, whole_out);
     if (err == E_SOCKET_SIGNED) {
         t->is_signed = true;
         err = receive_lent(t, bytes, whole_out);

@@ -86,7 +86,9 @@ static socklen_t size_of(enum format format)
 
 static int option_errno(err_t err)
 {
-    return err == E_NOT_SUPPORTED ? ENOPROTOOPT : socket_errno(err);
+    if (err == E_NOT_SUPPORTED)
+        return ENOPROTOOPT;
+    return socket_errno(err);
 }
 
 static int set(const struct open_file *file, const struct socket_option *option, const void *from, socklen_t length)
@@ -122,7 +124,9 @@ static int get(const struct open_file *file, const struct socket_option *option,
         return EFAULT;
     if ((int)*length < 0)
         return EINVAL;
-    err_t err = option->format == CONSTANT ? E_OK : socket_get(file->handle, DEADLINE_NEVER, option->setting, &number);
+    err_t err = E_OK;
+    if (option->format != CONSTANT)
+        err = socket_get(file->handle, DEADLINE_NEVER, option->setting, &number);
     if (err != E_OK)
         return option_errno(err);
     if (option->format == TIME)
@@ -143,8 +147,11 @@ static int get_peer(const struct open_file *file, void *to, socklen_t *length)
     if (!to || !length)
         return EFAULT;
     const err_t err = socket_peer(file->handle, DEADLINE_NEVER, &pid, &user, &group, &owner);
-    if (err && err != E_NOT_CONNECTED)
-        return err == E_BAD_SYSCALL ? ENOPROTOOPT : socket_errno(err);
+    if (err && err != E_NOT_CONNECTED) {
+        if (err == E_BAD_SYSCALL)
+            return ENOPROTOOPT;
+        return socket_errno(err);
+    }
     if (!err)
         peer = (struct ucred){socket_checked_pid(pid, owner), user, group};
     *length = MIN(*length, sizeof peer);

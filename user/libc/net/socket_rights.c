@@ -15,7 +15,9 @@ static int attach(struct open_file *file, int fd, uint32_t *parcel)
     uint64_t properties = (uint64_t)passed->kind << 32 | (uint32_t)passed->flags;
     err_t err = socket_attach(file->handle, DEADLINE_NEVER, *parcel, properties, passed->handle, parcel);
     file_release(passed);
-    return err == E_FULL ? ETOOMANYREFS : socket_errno(err);
+    if (err == E_FULL)
+        return ETOOMANYREFS;
+    return socket_errno(err);
 }
 
 int socket_pack(struct open_file *file, const struct msghdr *message, uint32_t *parcel_out)

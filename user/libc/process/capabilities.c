@@ -204,19 +204,25 @@ long capabilities_control(int option, uint64_t argument, uint64_t third, uint64_
     case PR_GET_KEEPCAPS:
         return (kept.secure_bits & SECBIT_KEEP_CAPS) != 0;
     case PR_SET_KEEPCAPS:
-        return argument > 1
-                   ? -EINVAL
-                   : set_secure_bits((kept.secure_bits & ~(uint32_t)SECBIT_KEEP_CAPS) | argument * SECBIT_KEEP_CAPS);
+        if (argument > 1)
+            return -EINVAL;
+        return set_secure_bits((kept.secure_bits & ~(uint32_t)SECBIT_KEEP_CAPS) | argument * SECBIT_KEEP_CAPS);
     case PR_GET_SECUREBITS:
         return kept.secure_bits;
     case PR_SET_SECUREBITS:
-        return privileged ? set_secure_bits(argument) : -EPERM;
+        if (!privileged)
+            return -EPERM;
+        return set_secure_bits(argument);
     case PR_CAPBSET_READ:
         return argument > CAP_LAST_CAP ? -EINVAL : (shoal_capabilities().bounding & ONE(argument)) != 0;
     case PR_CAPBSET_DROP:
-        return privileged ? drop_bound(argument) : -EPERM;
+        if (!privileged)
+            return -EPERM;
+        return drop_bound(argument);
     case PR_CAP_AMBIENT:
-        return rest ? -EINVAL : control_ambient(argument, third);
+        if (rest)
+            return -EINVAL;
+        return control_ambient(argument, third);
     case PR_SET_NO_NEW_PRIVS:
         if (argument != 1 || third || rest)
             return -EINVAL;

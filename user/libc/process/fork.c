@@ -121,7 +121,11 @@ static pid_t fork_held(const struct clone_loan *loan)
         become_child(&child, loan != NULL);
         return 0;
     }
-    err_t err = r.err ? r.err : start_child(&child, (handle_t)r.value, (handle_t)(r.value >> 32));
+    err_t err;
+    if (r.err)
+        err = r.err;
+    else
+        err = start_child(&child, (handle_t)r.value, (handle_t)(r.value >> 32));
     child_close(&child);
     return libc_result(err) ? -1 : (pid_t)child.pid;
 }
@@ -176,8 +180,10 @@ int daemon(int keep_directory, int keep_descriptors)
         _exit(0);
     bool failed = pid < 0 || setsid() < 0 || (!keep_directory && chdir("/"));
     signal(SIGHUP, before);
-    if (failed || keep_descriptors)
-        return failed ? -1 : 0;
+    if (failed)
+        return -1;
+    if (keep_descriptors)
+        return 0;
     int null = open("/dev/null", O_RDWR);
     for (int fd = 0; fd <= STDERR_FILENO; fd++)
         if (dup2(null, fd) < 0)

@@ -1,4 +1,5 @@
 /* Process ids, groups and sessions, and sending signals. */
+#include <base/try.h>
 #include <idl/file.h>
 #include <idl/process.h>
 #include <os/account.h>
@@ -71,7 +72,9 @@ static int process_result(err_t err)
 {
     if (err == E_NOT_FOUND || err == E_NODE_BOUND)
         return libc_fail(ESRCH);
-    return err == E_ACCESS || err == E_NO_RIGHT ? libc_fail(EPERM) : libc_result(err);
+    if (err == E_ACCESS || err == E_NO_RIGHT)
+        return libc_fail(EPERM);
+    return libc_result(err);
 }
 
 static int identity_of(pid_t pid, struct process_identity_out *out)
@@ -155,10 +158,10 @@ static err_t send_to_node(pid_t which, uint32_t number, uint64_t detail)
     uint32_t node = PROCESS_ID_NODE(os_pid_process(cluster, deadline, (uint32_t)(which < 0 ? -which : which)));
     if (!node_number_is_valid(node))
         return E_NOT_FOUND;
-    err_t err = cluster ? os_node_processes(cluster, deadline, node, &service) : E_ACCESS;
-    if (err)
-        return err;
-    err = process_signal(service, deadline, which, number, detail);
+    if (!cluster)
+        return E_ACCESS;
+    TRY(os_node_processes(cluster, deadline, node, &service));
+    err_t err = process_signal(service, deadline, which, number, detail);
     os_handle_close(service);
     return err;
 }
@@ -171,7 +174,9 @@ static err_t send_signal(pid_t which, uint32_t number, uint64_t detail)
         return E_NOT_FOUND;
     ids_publish();
     err_t err = process_signal(libc_process_server(), DEADLINE_NEVER, which, number, detail);
-    return err == E_NODE_BOUND ? send_to_node(which, number, detail) : err;
+    if (err != E_NODE_BOUND)
+        return err;
+    return send_to_node(which, number, detail);
 }
 
 int shoal_signal_send(pid_t which, int number, uint64_t detail)
@@ -191,7 +196,9 @@ uint64_t signal_queued_detail(pid_t to, uint32_t reason, union sigval value)
 
 static int send_to_program(pid_t which, int number, uint64_t detail)
 {
-    return number == SIGNAL_CANCEL ? libc_fail(EINVAL) : shoal_signal_send(which, number, detail);
+    if (number == SIGNAL_CANCEL)
+        return libc_fail(EINVAL);
+    return shoal_signal_send(which, number, detail);
 }
 
 int kill(pid_t pid, int number)
@@ -201,11 +208,14 @@ int kill(pid_t pid, int number)
 
 int killpg(pid_t group, int number)
 {
-    return group < 0 || group == 1 ? libc_fail(EINVAL) : kill(-group, number);
+    if (group < 0 || group == 1)
+        return libc_fail(EINVAL);
+    return kill(-group, number);
 }
 
 int sigqueue(pid_t pid, int number, union sigval value)
 {
-    return pid <= 0 ? libc_fail(ESRCH)
-                    : send_to_program(pid, number, signal_queued_detail(pid, SIGNAL_OWN_QUEUE, value));
+    if (pid <= 0)
+        return libc_fail(ESRCH);
+    return send_to_program(pid, number, signal_queued_detail(pid, SIGNAL_OWN_QUEUE, value));
 }

@@ -282,12 +282,16 @@ int setgid(gid_t id)
 
 int seteuid(uid_t id)
 {
-    return id == UNCHANGED ? libc_fail(EINVAL) : set_all(&user()->user, UNCHANGED, id, UNCHANGED);
+    if (id == UNCHANGED)
+        return libc_fail(EINVAL);
+    return set_all(&user()->user, UNCHANGED, id, UNCHANGED);
 }
 
 int setegid(gid_t id)
 {
-    return id == UNCHANGED ? libc_fail(EINVAL) : set_all(&user()->group, UNCHANGED, id, UNCHANGED);
+    if (id == UNCHANGED)
+        return libc_fail(EINVAL);
+    return set_all(&user()->group, UNCHANGED, id, UNCHANGED);
 }
 
 int setreuid(uid_t real, uid_t effective)

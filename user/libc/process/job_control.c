@@ -12,7 +12,9 @@
 
 int terminal_result(err_t err)
 {
-    return err == E_NOT_SUPPORTED || err == E_BAD_SYSCALL ? libc_fail(ENOTTY) : libc_result(err);
+    if (err == E_NOT_SUPPORTED || err == E_BAD_SYSCALL)
+        return libc_fail(ENOTTY);
+    return libc_result(err);
 }
 
 err_t terminal_query(handle_t terminal, struct terminal_state *out)
@@ -65,8 +67,9 @@ static err_t query_controlling(int fd, struct terminal_state *state)
     err_t err = terminal_query(shoal_fd_handle(fd), state);
     if (err || state->master || (pid_t)state->session == session)
         return err;
-    return session == getpid() && !terminal_acquire(shoal_fd_handle(fd)) ? terminal_query(shoal_fd_handle(fd), state)
-                                                                         : E_NOT_SUPPORTED;
+    if (session != getpid() || terminal_acquire(shoal_fd_handle(fd)))
+        return E_NOT_SUPPORTED;
+    return terminal_query(shoal_fd_handle(fd), state);
 }
 
 /* Stops a background process with that signal: E_INTERRUPTED, or E_IO if the signal is blocked or ignored. */
@@ -130,8 +133,12 @@ pid_t tcgetsid(int fd)
 int tcsetpgrp(int fd, pid_t group)
 {
     struct terminal_state state;
-    err_t err = group > 0 ? query_controlling(fd, &state) : E_INVALID;
+    err_t err = E_INVALID;
+    if (group > 0)
+        err = query_controlling(fd, &state);
     if (!err)
         err = terminal_await_foreground(shoal_fd_handle(fd), &state);
-    return terminal_result(err ? err : set_foreground(shoal_fd_handle(fd), state.session, (uint32_t)group));
+    if (!err)
+        err = set_foreground(shoal_fd_handle(fd), state.session, (uint32_t)group);
+    return terminal_result(err);
 }

@@ -201,8 +201,11 @@ int getrusage(int who, struct rusage *usage)
 
 static uint32_t own_id(int which)
 {
-    if (which == PRIO_USER)
-        return getuid() ? getuid() : ids_owner();
+    if (which == PRIO_USER) {
+        if (getuid())
+            return getuid();
+        return ids_owner();
+    }
     return (uint32_t)(which == PRIO_PGRP ? getpgrp() : getpid());
 }
 
@@ -220,8 +223,11 @@ static int exchange_nice(int which, id_t who, bool set, uint32_t value)
     ids_publish();
     const err_t err = process_nice(libc_process_server(), DEADLINE_NEVER, (uint32_t)which, who ? who : own_id(which),
                                    set, value, &lowest);
-    if (err)
-        return err == E_NOT_FOUND ? libc_fail(ESRCH) : libc_result(err);
+    if (err) {
+        if (err == E_NOT_FOUND)
+            return libc_fail(ESRCH);
+        return libc_result(err);
+    }
     return set ? 0 : (int)lowest;
 }
 
@@ -240,5 +246,7 @@ int setpriority(int which, id_t who, int value)
 int nice(int increment)
 {
     const int wanted = increment < PRIO_MAX ? getpriority(PRIO_PROCESS, 0) + increment : PRIO_MAX;
-    return setpriority(PRIO_PROCESS, 0, wanted) ? libc_fail(EPERM) : getpriority(PRIO_PROCESS, 0);
+    if (setpriority(PRIO_PROCESS, 0, wanted))
+        return libc_fail(EPERM);
+    return getpriority(PRIO_PROCESS, 0);
 }

@@ -11,8 +11,11 @@ int pidfd_open(pid_t pid, unsigned flags)
     if (pid <= 0 || (flags & ~(unsigned)PIDFD_NONBLOCK))
         return libc_fail(EINVAL);
     const err_t err = process_reference(libc_process_server(), DEADLINE_NEVER, (uint32_t)pid, &file);
-    if (err)
-        return err == E_NOT_FOUND ? libc_fail(ESRCH) : libc_result(err);
+    if (err) {
+        if (err == E_NOT_FOUND)
+            return libc_fail(ESRCH);
+        return libc_result(err);
+    }
     return fd_open(file, FILE_COUNTER, O_RDWR | O_CLOEXEC | (int)flags, 0);
 }
 
@@ -34,5 +37,7 @@ int pidfd_send_signal(int fd, int number, siginfo_t *info, unsigned flags)
         return -1;
     if (info && info->si_code != SI_QUEUE)
         return libc_fail(EPERM);
-    return info ? sigqueue(pid, number, info->si_value) : kill(pid, number);
+    if (info)
+        return sigqueue(pid, number, info->si_value);
+    return kill(pid, number);
 }

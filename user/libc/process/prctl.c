@@ -34,7 +34,9 @@ long shoal_prctl(int option, uint64_t argument, uint64_t third, uint64_t rest)
     struct inherited_more *kept = shoal_inherited_more();
     switch (option) {
     case PR_SET_PDEATHSIG:
-        return argument < SIGNAL_COUNT ? set_option(OPTION_ORPHAN_SIGNAL, (int)argument) : -EINVAL;
+        if (argument >= SIGNAL_COUNT)
+            return -EINVAL;
+        return set_option(OPTION_ORPHAN_SIGNAL, (int)argument);
     case PR_GET_PDEATHSIG:
         return get_option(OPTION_ORPHAN_SIGNAL, (int *)argument);
     case PR_SET_CHILD_SUBREAPER:
@@ -100,8 +102,11 @@ int prctl(int option, ...)
     for (size_t i = 0; i < sizeof words / sizeof *words; i++)
         words[i] = va_arg(arguments, uint64_t); /* without one, it is a register that is not used */
     va_end(arguments);
-    if (option == PR_SET_NAME || option == PR_GET_NAME)
-        return option == PR_SET_NAME ? set_name((char *)words[0]) : get_name((char *)words[0]);
+    if (option == PR_SET_NAME || option == PR_GET_NAME) {
+        if (option == PR_SET_NAME)
+            return set_name((char *)words[0]);
+        return get_name((char *)words[0]);
+    }
     const long value = shoal_prctl(option, words[0], words[1], words[2] | words[3]);
     if (value < 0)
         return libc_fail(value == -ENOSYS ? EINVAL : (int)-value);

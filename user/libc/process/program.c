@@ -1,5 +1,6 @@
 /* Loading a program for exec and posix_spawn: its file, #! lines, arguments and descriptors. */
 #include <abi/paging.h>
+#include <base/try.h>
 #include <fcntl.h>
 #include <idl/file.h>
 #include <idl/names.h>
@@ -31,10 +32,10 @@ static err_t read_whole(handle_t file, const struct load *load)
     for (uint64_t done = 0; done < load->image_bytes;) {
         uint64_t left = load->image_bytes - done;
         uint32_t count = 0;
-        err_t err = file_read_bulk(file, DEADLINE_NEVER, done, load->memory, done,
-                                   left < IPC_LENT_MAX ? left : IPC_LENT_MAX, &count);
-        if (err || !count)
-            return err ? err : E_BAD_IMAGE;
+        TRY(file_read_bulk(file, DEADLINE_NEVER, done, load->memory, done, left < IPC_LENT_MAX ? left : IPC_LENT_MAX,
+                           &count));
+        if (!count)
+            return E_BAD_IMAGE;
         done += count;
     }
     return os_control(load->memory, OP_MEMORY_SEAL, 0, 0, 0, 0).err;
@@ -47,14 +48,16 @@ static err_t share_or_read(handle_t file, struct load *load)
                     &load->image_bytes) == E_OK)
         return E_OK;
     load->memory_offset = 0;
-    err_t err = os_create(load->budget, OBJECT_MEMORY, load->image_bytes, MEMORY_SHARED, 0, &load->memory);
-    return err ? err : read_whole(file, load);
+    TRY(os_create(load->budget, OBJECT_MEMORY, load->image_bytes, MEMORY_SHARED, 0, &load->memory));
+    return read_whole(file, load);
 }
 
 static err_t take_image(handle_t file, struct load *load)
 {
-    const err_t err = load->image_bytes ? linux_program_check_file(file, load->image_bytes) : E_BAD_IMAGE;
-    return err ? err : share_or_read(file, load);
+    if (!load->image_bytes)
+        return E_BAD_IMAGE;
+    TRY(linux_program_check_file(file, load->image_bytes));
+    return share_or_read(file, load);
 }
 
 static err_t request_image(handle_t server, const struct start *s, void *context)
@@ -128,13 +131,15 @@ static err_t open_image(struct load *load, const char *path, bool check_mode)
     uint64_t at = 0;
     close_image(load);
     err_t err = find_image(load, path, check_mode);
+    if (!err && !load->image_bytes)
+        err = E_BAD_IMAGE;
     if (!err)
-        err = load->image_bytes
-                  ? os_map_own(load->memory, load->memory_offset, pages_up(load->image_bytes), VM_READ, &at)
-                  : E_BAD_IMAGE;
+        err = os_map_own(load->memory, load->memory_offset, pages_up(load->image_bytes), VM_READ, &at);
     load->image = (const void *)at;
     load->name = strrchr(path, '/') ? strrchr(path, '/') + 1 : path;
-    return err ? err : linux_program_check_image(load->image, load->image_bytes);
+    if (err)
+        return err;
+    return linux_program_check_image(load->image, load->image_bytes);
 }
 
 /* ---- #! ---- */
@@ -187,7 +192,10 @@ static err_t open_program(struct load *load, const struct program_request *reque
     for (int depth = 0; !err && interpreter_line(load, list->lines[depth]); depth++) {
         if (depth == 0)
             *--list->first = (char *)request->path;
-        err = depth < INTERPRETERS_MAX ? open_interpreter(load, list->lines[depth], list) : E_LOOP;
+        if (depth < INTERPRETERS_MAX)
+            err = open_interpreter(load, list->lines[depth], list);
+        else
+            err = E_LOOP;
     }
     return err;
 }
@@ -302,7 +310,9 @@ err_t program_finish(struct program *p, const struct descriptors *d, handle_t pr
     struct inherited_more *more = (void *)&p->inherited->descriptors[p->inherited->descriptor_count];
     limits_save_more(more);
     p->load.inherited_bytes = (uint32_t)((char *)ids_save_rights((void *)(more + 1), groups) - (char *)p->inherited);
-    return err ? err : os_load_startup(&p->load, &p->loaded);
+    if (err)
+        return err;
+    return os_load_startup(&p->load, &p->loaded);
 }
 
 void program_pass_handles(struct program *p)
@@ -354,7 +364,8 @@ int program_search(const char *name, int (*attempt)(const char *path, void *cont
         int error = attempt(path, context);
         if (error != ENOENT && error != ENOTDIR && error != EACCES)
             return error;
-        result = error == EACCES ? error : result;
+        if (error == EACCES)
+            result = error;
         at += length;
         if (!*at)
             return result;

@@ -117,7 +117,9 @@ int groups_replace(int count, const gid_t *wanted)
 
 int setgroups(int count, const gid_t *wanted)
 {
-    return may_set(count, wanted) ? groups_replace(count, wanted) : libc_fail(EPERM);
+    if (may_set(count, wanted))
+        return groups_replace(count, wanted);
+    return libc_fail(EPERM);
 }
 
 int initgroups(const char *name, gid_t group)

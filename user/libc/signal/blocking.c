@@ -52,7 +52,9 @@ bool blocking_end(err_t err)
 err_t shoal_futex_wait(const uint32_t *word, uint32_t expected, uint64_t deadline)
 {
     blocking_begin();
-    const err_t err = signal_control_of(os_ipc_buffer())->due ? E_INTERRUPTED : os_futex_wait(word, expected, deadline);
+    err_t err = E_INTERRUPTED;
+    if (!signal_control_of(os_ipc_buffer())->due)
+        err = os_futex_wait(word, expected, deadline);
     blocking_end(err);
     return err;
 }

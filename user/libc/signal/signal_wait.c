@@ -58,7 +58,7 @@ int sigwaitinfo(const sigset_t *set, siginfo_t *info)
 
 int sigwait(const sigset_t *set, int *number)
 {
-    while ((*number = sigwaitinfo(set, NULL)) < 0)
+    for (*number = sigwaitinfo(set, NULL); *number < 0; *number = sigwaitinfo(set, NULL))
         if (errno != EINTR)
             return errno;
     return 0;
@@ -96,7 +96,12 @@ static int exchange_cpu_timer(int which, const struct itimerspec *value, struct 
     if (timers[profiles].owner != getpid() && timer_create(CLOCK_PROCESS_CPUTIME_ID, &event, &timers[profiles].id))
         return -1;
     timers[profiles].owner = getpid();
-    if (value ? timer_settime(timers[profiles].id, 0, value, &old) : timer_gettime(timers[profiles].id, &old))
+    bool failed;
+    if (value)
+        failed = timer_settime(timers[profiles].id, 0, value, &old);
+    else
+        failed = timer_gettime(timers[profiles].id, &old);
+    if (failed)
         return -1;
     if (before)
         *before = (struct itimerval){timeval_of(deadline_of(CLOCK_MONOTONIC, &old.it_interval)),

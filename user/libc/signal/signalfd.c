@@ -126,7 +126,12 @@ int shoal_signalfd(int fd, uint64_t set, int flags)
     const bool is_new = fd == -1;
     if (flags & ~(SFD_NONBLOCK | SFD_CLOEXEC))
         return libc_fail(EINVAL);
-    struct open_file *file = is_new && (fd = counter_open(COUNTER_EVENTS, 0, flags)) < 0 ? NULL : file_of(fd);
+    if (is_new) {
+        fd = counter_open(COUNTER_EVENTS, 0, flags);
+        if (fd < 0)
+            return -1;
+    }
+    struct open_file *file = file_of(fd);
     if (!file)
         return -1;
     const int failed = change(file, set, is_new);

@@ -20,8 +20,12 @@
 static size_t write_all(FILE *f, const unsigned char *from, size_t bytes)
 {
     size_t done = 0;
-    for (ssize_t count; done < bytes && (count = write(f->fd, from + done, bytes - done)) > 0;)
+    while (done < bytes) {
+        const ssize_t count = write(f->fd, from + done, bytes - done);
+        if (count <= 0)
+            break;
         done += (size_t)count;
+    }
     return done;
 }
 
@@ -152,7 +156,8 @@ int setvbuf(FILE *restrict f, char *restrict buffer, int mode, size_t bytes)
     const bool holds_input = f->rpos != f->rend; /* of a pipe, which cannot take it back */
     f->flags &= ~F_FRESH;
     f->lbf = mode == _IOLBF ? '\n' : EOF;
-    f->capacity = f->buf_size ? f->buf_size : f->capacity;
+    if (f->buf_size)
+        f->capacity = f->buf_size;
     f->buf_size = mode == _IONBF ? 0 : f->capacity;
     if (mode != _IONBF && !holds_input && buffer && bytes > UNGET) {
         f->buf = (unsigned char *)buffer + UNGET;

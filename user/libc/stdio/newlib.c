@@ -97,9 +97,11 @@ static ssize_t bsd_write(void *functions, const char *from, size_t bytes)
 {
     const struct bsd_functions *f = functions;
     size_t done = 0;
-    for (ssize_t count; done < bytes; done += (size_t)count)
-        if ((count = f->write(f->cookie, from + done, at_most_int(bytes - done))) <= 0)
+    for (ssize_t count; done < bytes; done += (size_t)count) {
+        count = f->write(f->cookie, from + done, at_most_int(bytes - done));
+        if (count <= 0)
             return -1;
+    }
     return (ssize_t)done;
 }
 

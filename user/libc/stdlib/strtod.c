@@ -25,7 +25,8 @@ static long take_digits(const char **at, uint64_t *value)
 static bool take_minus(const char **at)
 {
     const bool minus = **at == '-';
-    *at += minus || **at == '+';
+    if (minus || **at == '+')
+        (*at)++;
     return minus;
 }
 

@@ -105,10 +105,13 @@ int sched_getaffinity(pid_t pid, size_t bytes, cpu_set_t *set)
 {
     struct cpu_mask mask = cpu_mask_widen(UINT64_MAX);
     int error;
-    if (!pid || pid == getpid())
+    if (!pid || pid == getpid()) {
         error = shoal_get_affinity(os_self()->handle, bytes, set);
-    else
-        error = access_other(pid, &mask, false) ?: mask_to_set(&mask, bytes, set);
+    } else {
+        error = access_other(pid, &mask, false);
+        if (!error)
+            error = mask_to_set(&mask, bytes, set);
+    }
     return error ? libc_fail(error) : 0;
 }
 
@@ -116,6 +119,10 @@ int sched_setaffinity(pid_t pid, size_t bytes, const cpu_set_t *set)
 {
     struct cpu_mask mask = mask_from_set(bytes, set);
     const bool own = !pid || pid == getpid();
-    const int error = own ? shoal_set_affinity(os_self()->handle, bytes, set) : access_other(pid, &mask, true);
+    int error;
+    if (own)
+        error = shoal_set_affinity(os_self()->handle, bytes, set);
+    else
+        error = access_other(pid, &mask, true);
     return error ? libc_fail(error) : 0;
 }

@@ -51,7 +51,9 @@ static int stored_policy(int policy)
 
 int scheduling_check(int policy, int priority)
 {
-    return policy > SCHED_RR ? EINVAL : shoal_policy_change(POLICY_OTHER, policy, priority, false);
+    if (policy > SCHED_RR)
+        return EINVAL;
+    return shoal_policy_change(POLICY_OTHER, policy, priority, false);
 }
 
 int sched_get_priority_max(int policy)

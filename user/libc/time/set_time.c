@@ -52,7 +52,9 @@ int clock_settime(clockid_t clock, const struct timespec *now)
 {
     const bool valid = clock == CLOCK_REALTIME && now->tv_sec >= 0 && now->tv_sec < SECONDS_MAX && now->tv_nsec >= 0 &&
                        now->tv_nsec < SECOND_NS;
-    const int error = valid ? set_time(now) : EINVAL;
+    int error = EINVAL;
+    if (valid)
+        error = set_time(now);
     if (error)
         errno = error;
     return error ? -1 : 0;

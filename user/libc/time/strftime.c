@@ -49,11 +49,13 @@ static bool is_one_of(wint_t character, const char *set)
 static struct conversion parse(const struct output *out, const void *format, size_t *at)
 {
     struct conversion c = {0};
-    while (is_one_of(c.letter = format_at(out, format, ++*at), "_-0^#+")) {
+    c.letter = format_at(out, format, ++*at);
+    for (; is_one_of(c.letter, "_-0^#+"); c.letter = format_at(out, format, ++*at)) {
         c.upper |= c.letter == '^';
         c.swap_case |= c.letter == '#';
         c.plus |= c.letter == '+';
-        c.padding = is_one_of(c.letter, "_-0") ? (int)c.letter : c.padding;
+        if (is_one_of(c.letter, "_-0"))
+            c.padding = (int)c.letter;
     }
     for (; is_one_of(c.letter, "0123456789"); c.letter = format_at(out, format, ++*at))
         c.width = MIN(c.width * 10 + c.letter - '0', WIDTH_MAX);
@@ -112,7 +114,8 @@ static size_t format_time(struct output out, const void *format, const struct tm
         if (format_at(&out, format, at) == '%') {
             const struct conversion c = parse(&out, format, &at);
             const char *text = text_of(&c, time, &buffer);
-            at -= !c.letter;
+            if (!c.letter)
+                at--;
             if (text) {
                 put_text(&out, &c, text);
                 continue;

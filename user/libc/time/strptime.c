@@ -143,7 +143,8 @@ static bool field(struct reading *r, char letter)
     case 'w':
         return r->has_weekday = number(r, 0, 6, 1, 0, &t->tm_wday);
     case 'u':
-        if ((r->has_weekday = number(r, 1, 7, 1, 0, &value)))
+        r->has_weekday = number(r, 1, 7, 1, 0, &value);
+        if (r->has_weekday)
             t->tm_wday = value % 7;
         return r->has_weekday;
     case 'j':
@@ -166,12 +167,14 @@ static bool field(struct reading *r, char letter)
         return number(r, 0, 23, 2, 0, &t->tm_hour);
     case 'I':
     case 'l':
-        if ((r->twelve_hours = number(r, 1, 12, 2, 0, &value)))
+        r->twelve_hours = number(r, 1, 12, 2, 0, &value);
+        if (r->twelve_hours)
             t->tm_hour = value % 12;
         return r->twelve_hours;
     case 'p':
     case 'P':
-        return (r->afternoon = word(r, PM_STR)) || word(r, AM_STR);
+        r->afternoon = word(r, PM_STR);
+        return r->afternoon || word(r, AM_STR);
     case 'M':
         return number(r, 0, 59, 2, 0, &t->tm_min);
     case 'S':
@@ -199,7 +202,8 @@ static bool read_format(struct reading *r, const char *format)
                 return false;
         } else {
             format += 1 + strspn(format + 1, "_-^#+0123456789");
-            format += *format == 'E' || *format == 'O';
+            if (*format == 'E' || *format == 'O')
+                format++;
             if (!(expansion_of(*format) ? read_format(r, expansion_of(*format)) : field(r, *format)))
                 return false;
         }
@@ -219,8 +223,10 @@ static bool date_from_day_of_year(const struct reading *r)
 {
     struct tm *t = r->time;
     const struct tm date = normalised(t->tm_year, 0, t->tm_yday + 1);
-    t->tm_mon = r->has_month ? t->tm_mon : date.tm_mon;
-    t->tm_mday = r->has_day ? t->tm_mday : date.tm_mday;
+    if (!r->has_month)
+        t->tm_mon = date.tm_mon;
+    if (!r->has_day)
+        t->tm_mday = date.tm_mday;
     return date.tm_year == t->tm_year;
 }
 

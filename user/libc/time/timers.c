@@ -94,7 +94,8 @@ static void send_signal(struct timer *t, uint64_t expiries)
         queue_full = true;
         return;
     }
-    t->earlier_overruns = err ? t->earlier_overruns : t->overruns;
+    if (!err)
+        t->earlier_overruns = t->overruns;
     t->overruns = err ? t->overruns + expiries : expiries - 1;
 }
 
@@ -127,9 +128,11 @@ static void send_signals(void *unused)
         queue_full = false;
         for (struct timer *t = timers; t < timers + capacity; t++) {
             const uint64_t left = (t->due_ns || t->unsent) && (t->number || t->notify) ? run(t) : 0;
-            pause = left ? MIN(pause, pause_for(t, left)) : pause;
+            if (left)
+                pause = MIN(pause, pause_for(t, left));
         }
-        pause = queue_full ? MIN(pause, RETRY_NS) : pause;
+        if (queue_full)
+            pause = MIN(pause, RETRY_NS);
         os_cond_wait(&changed, &lock, pause == INT64_MAX ? DEADLINE_NEVER : os_clock(CLOCK_ID_MONOTONIC_NS) + pause);
     }
 }

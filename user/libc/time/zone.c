@@ -102,11 +102,13 @@ static void *read_zone(const char *path, size_t *bytes_out)
     struct stat status;
     void *zone = NULL;
     int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
-    if (fd >= 0 && fstat(fd, &status) == 0)
+    if (fd >= 0 && fstat(fd, &status) == 0) {
         zone = read_part(fd, 0, *bytes_out = (size_t)status.st_size);
-    else if (fd < 0 && strncmp(path, ZONE_FOLDER, strlen(ZONE_FOLDER)) == 0 &&
-             (fd = open(shoal_root() ? MOUNT_OUTSIDE PACK_PATH : PACK_PATH, O_RDONLY | O_CLOEXEC)) >= 0)
-        zone = read_packed(fd, path + strlen(ZONE_FOLDER), bytes_out);
+    } else if (fd < 0 && strncmp(path, ZONE_FOLDER, strlen(ZONE_FOLDER)) == 0) {
+        fd = open(shoal_root() ? MOUNT_OUTSIDE PACK_PATH : PACK_PATH, O_RDONLY | O_CLOEXEC);
+        if (fd >= 0)
+            zone = read_packed(fd, path + strlen(ZONE_FOLDER), bytes_out);
+    }
     if (fd >= 0)
         close(fd);
     return zone;

@@ -6,6 +6,7 @@
  * - The runtime's lock guards the contexts. A call holds a reference while it works or waits without the lock. */
 #include <abi/file.h>
 #include <base/assert.h>
+#include <base/try.h>
 #include <limits.h>
 #include <os/syscall.h>
 #include <stdlib.h>
@@ -62,8 +63,10 @@ unsigned aio_reserved_events(void)
 
 void aio_forked(void)
 {
-    for (struct context *c; (c = contexts); free(c))
+    for (struct context *c = contexts; c; c = contexts) {
         contexts = c->next;
+        free(c);
+    }
     reserved_events = 0;
 }
 
@@ -228,9 +231,12 @@ static long transfer(const struct aio_request *r)
     const struct iovec whole = {r->buffer, r->count}, *pieces = has_pieces(r) ? r->buffer : &whole;
     const int count = has_pieces(r) ? (int)r->count : 1;
     const off_t offset = shoal_fd_kind(r->fd) == FILE_REGULAR ? r->offset : -1;
-    for (const struct iovec *p = pieces; p < pieces + count; p++)
-        if (is_read(r) ? !can_write(p->iov_base, p->iov_len) : !can_read(p->iov_base, p->iov_len))
+    for (const struct iovec *p = pieces; p < pieces + count; p++) {
+        const bool is_inaccessible =
+            is_read(r) ? !can_write(p->iov_base, p->iov_len) : !can_read(p->iov_base, p->iov_len);
+        if (is_inaccessible)
             return -EFAULT;
+    }
     if (has_pieces(r) || r->transfer_flags || offset < 0) /* these two copy the data once more */
         return result((is_read(r) ? preadv2 : pwritev2)(r->fd, pieces, count, offset, r->transfer_flags));
     return result(is_read(r) ? pread(r->fd, r->buffer, r->count, offset) : pwrite(r->fd, r->buffer, r->count, offset));
@@ -262,9 +268,9 @@ static long submit(struct context *c, struct aio_request *const *entry)
     if (!can_read(entry, sizeof(void *)) || !can_read(*entry, sizeof **entry))
         return -EFAULT;
     const struct aio_request *given = *entry, r = *given;
-    const long error = check_request(&r);
-    if (error || !reserve_event(c))
-        return error ? error : -EAGAIN;
+    TRY(check_request(&r));
+    if (!reserve_event(c))
+        return -EAGAIN;
     const long value = is_sync(&r) ? result(fsync(r.fd)) : transfer(&r);
     post_event(c, (struct aio_event){r.data, (uint64_t)given, value < 0 ? -linux_errno((int)-value) : value, 0});
     if (r.flags & HAS_EVENTFD)
@@ -278,8 +284,12 @@ LINUX_CALL(io_submit, struct aio_ring *id, long count, struct aio_request *const
         return -EINVAL;
     struct context *c = hold(id);
     long done = 0, error = 0;
-    while (done < count && !(error = submit(c, requests + done)))
+    while (done < count) {
+        error = submit(c, requests + done);
+        if (error)
+            break;
         done++;
+    }
     release(c);
     return done ? done : error;
 }
@@ -318,8 +328,12 @@ LINUX_CALL(io_getevents, struct aio_ring *id, long least, long most, struct aio_
     long count = 0;
     err_t err = E_OK;
     runtime_lock();
-    while (!err && !(err = take_events(c, events, most, &count)) && count < least)
+    while (!err) {
+        err = take_events(c, events, most, &count);
+        if (err || count >= least)
+            break;
         err = await_change(c, deadline, true);
+    }
     runtime_unlock();
     release(c);
     return count || err == E_TIMED_OUT ? count : never_restarted(-shoal_errno(err));

@@ -45,8 +45,11 @@ struct note *note_add(int fd, struct note note)
 {
     runtime_lock();
     struct note *added = notes_reach(fd) ? notes[fd] : NULL;
-    if (!added && fd < note_capacity && (added = notes[fd] = malloc(sizeof *added)))
-        *added = note;
+    if (!added && fd < note_capacity) {
+        added = notes[fd] = malloc(sizeof *added);
+        if (added)
+            *added = note;
+    }
     runtime_unlock();
     return added;
 }
@@ -110,7 +113,9 @@ long descriptor_close(int fd)
 
 LINUX_CALL(close, int fd)
 {
-    return trace_owns(fd) ? -EBADF : descriptor_close(fd);
+    if (trace_owns(fd))
+        return -EBADF;
+    return descriptor_close(fd);
 }
 
 LINUX_CALL(close_range, unsigned first, unsigned last, unsigned flags)
@@ -262,7 +267,11 @@ static long control_seals(int fd, bool adds, uint32_t added)
     if (adds && !shoal_fd_allows(fd, W_OK))
         return -EPERM;
     const handle_t file = shoal_fd_handle(fd);
-    const err_t err = adds ? sealing_add(file, DEADLINE_NEVER, added) : sealing_get(file, DEADLINE_NEVER, &seals);
+    err_t err;
+    if (adds)
+        err = sealing_add(file, DEADLINE_NEVER, added);
+    else
+        err = sealing_get(file, DEADLINE_NEVER, &seals);
     if (err == E_NOT_PERMITTED || err == E_BUSY)
         return -shoal_errno(err);
     return err ? -EINVAL : (long)seals;
@@ -279,7 +288,9 @@ LINUX_CALL(fcntl, int fd, int command, uint64_t argument)
     case F_SETFD:
     case F_GETPIPE_SZ:
     case F_SETPIPE_SZ:
-        return trace_owns(fd) ? -EBADF : result(fcntl(fd, command, argument));
+        if (trace_owns(fd))
+            return -EBADF;
+        return result(fcntl(fd, command, argument));
     case F_GETFL:
         return get_status_flags(fd);
     case F_SETFL:
@@ -296,7 +307,9 @@ LINUX_CALL(fcntl, int fd, int command, uint64_t argument)
     case F_OFD_SETLKW:
         return lock_records(fd, command, (struct linux_flock *)argument);
     default:
-        return shoal_fd_allows(fd, F_OK) ? control_notices(fd, command, argument) : -EBADF;
+        if (!shoal_fd_allows(fd, F_OK))
+            return -EBADF;
+        return control_notices(fd, command, argument);
     }
 }
 

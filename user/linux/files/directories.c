@@ -47,7 +47,10 @@ LINUX_CALL(getdents64, int fd, void *to, int capacity)
     struct note *note = directory_note(fd);
     struct dirent buffer;
     const struct dirent *entry;
-    for (long after; (entry = peek(note, &buffer, &after));) {
+    for (long after;;) {
+        entry = peek(note, &buffer, &after);
+        if (!entry)
+            break;
         const size_t bytes = (offsetof(struct linux_dirent, name) + entry->d_namlen + 1 + 7) & ~7ul;
         if (bytes > (size_t)(end - next))
             break;

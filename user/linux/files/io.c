@@ -1,5 +1,6 @@
 /* Reading, writing, seeking and syncing. */
 #include <abi/file.h>
+#include <base/try.h>
 #include <fcntl.h>
 #include <shoal/files.h>
 #include <sys/param.h>
@@ -40,7 +41,9 @@ __attribute__((noinline)) static size_t bytes_to_end(int fd, void *to, size_t by
 
 static size_t to_read(int fd, void *to, size_t bytes, off_t offset)
 {
-    return can_write(to, limited(bytes)) ? limited(bytes) : bytes_to_end(fd, to, bytes, offset);
+    if (can_write(to, limited(bytes)))
+        return limited(bytes);
+    return bytes_to_end(fd, to, bytes, offset);
 }
 
 static size_t to_write(int fd, const void *from, size_t bytes)
@@ -54,7 +57,9 @@ static size_t to_write(int fd, const void *from, size_t bytes)
 LINUX_CALL(read, int fd, void *to, size_t bytes)
 {
     const long count = counted(false, result(read(fd, to, to_read(fd, to, bytes, -1))));
-    return count ? signalfd_translate(fd, to, count) : proc_read_at_end(fd, &(struct iovec){to, bytes}, 1, -1);
+    if (count)
+        return signalfd_translate(fd, to, count);
+    return proc_read_at_end(fd, &(struct iovec){to, bytes}, 1, -1);
 }
 
 LINUX_CALL(write, int fd, const void *from, size_t bytes)
@@ -66,8 +71,12 @@ LINUX_CALL(write, int fd, const void *from, size_t bytes)
 LINUX_CALL(pread64, int fd, void *to, size_t bytes, off_t offset)
 {
     const struct note *note = offset ? NULL : note_of(fd);
-    const long error = note && note->kind == NOTE_PROC_FILE ? proc_refresh(fd, note) : 0;
-    const long count = error ? error : counted(false, result(pread(fd, to, to_read(fd, to, bytes, offset), offset)));
+    long error = 0;
+    if (note && note->kind == NOTE_PROC_FILE)
+        error = proc_refresh(fd, note);
+    if (!error)
+        error = counted(false, result(pread(fd, to, to_read(fd, to, bytes, offset), offset)));
+    const long count = error;
     return count ? count : proc_read_at_end(fd, &(struct iovec){to, bytes}, 1, offset);
 }
 
@@ -110,7 +119,9 @@ LINUX_CALL(pwritev, int fd, const struct iovec *pieces, int count, off_t offset)
 
 static long flags_result(ssize_t moved, int flags)
 {
-    return moved < 0 && errno == EOPNOTSUPP ? unsupported(EOPNOTSUPP, "flags", (unsigned)flags) : result(moved);
+    if (moved < 0 && errno == EOPNOTSUPP)
+        return unsupported(EOPNOTSUPP, "flags", (unsigned)flags);
+    return result(moved);
 }
 
 LINUX_CALL(preadv2, int fd, const struct iovec *pieces, int count, off_t offset, long unused, int flags)
@@ -160,9 +171,9 @@ LINUX_CALL(lseek, int fd, off_t offset, int whence)
     struct note *note = note_of(fd);
     if (note && (note->kind == NOTE_DIRECTORY || note->kind == NOTE_PROC_DIRECTORY))
         return directory_seek(note, offset, whence);
-    const long error =
-        note && note->kind == NOTE_PROC_FILE && !offset && whence == SEEK_SET ? proc_refresh(fd, note) : 0;
-    return error ? error : result(lseek(fd, offset, whence));
+    if (note && note->kind == NOTE_PROC_FILE && !offset && whence == SEEK_SET)
+        TRY(proc_refresh(fd, note));
+    return result(lseek(fd, offset, whence));
 }
 
 LINUX_CALL(ftruncate, int fd, off_t bytes)

@@ -129,7 +129,9 @@ LINUX_CALL(ioctl, int fd, unsigned request, void *argument)
     case TIOCGPTPEER:
         return other_end(fd, request, argument);
     case TIOCSPTLCK:
-        return *IN(number) ? unsupported(EINVAL, "request", request) : result(unlockpt(fd));
+        if (*IN(number))
+            return unsupported(EINVAL, "request", request);
+        return result(unlockpt(fd));
     case TIOCPKT:
         if (!isatty(fd))
             return -errno;
@@ -157,7 +159,8 @@ LINUX_CALL(ioctl, int fd, unsigned request, void *argument)
     default:
         if (!shoal_fd_allows(fd, F_OK))
             return -EBADF;
-        return is_interface_request(request) ? interface_request(request, argument)
-                                             : unsupported(ENOTTY, "request", request);
+        if (is_interface_request(request))
+            return interface_request(request, argument);
+        return unsupported(ENOTTY, "request", request);
     }
 }

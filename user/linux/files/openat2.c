@@ -159,8 +159,12 @@ static long walk_and_open(struct walk *w, const char *path, int flags, mode_t mo
     long state = prepend(w, path, strlen(path));
     if (!state && w->directory < 0)
         state = enter(w, w->start, ".");
-    while (state == CONTINUES && !(state = take_name(w)))
+    while (state == CONTINUES) {
+        state = take_name(w);
+        if (state)
+            break;
         state = step(w, flags);
+    }
     if (state < 0)
         return state;
     const long higher = descriptor_copy(w->directory, w->directory); /* the result must get the lowest free number */

@@ -110,7 +110,9 @@ LINUX_CALL(creat, const char *path, mode_t mode)
 
 LINUX_CALL(truncate, const char *path, off_t bytes)
 {
-    return bytes < 0 ? -EINVAL : result(truncate(guest_string(path), bytes));
+    if (bytes < 0)
+        return -EINVAL;
+    return result(truncate(guest_string(path), bytes));
 }
 
 /* ---- creating and removing names ---- */
@@ -158,7 +160,10 @@ LINUX_CALL(linkat, int from_directory, const char *from, int to_directory, const
     int fd = source.fd;
     if (fd < 0) {
         const long error = result(linkat(source.directory, source.path, target.directory, target.path, native));
-        if (error != -EXDEV || link || (fd = shoal_path_descriptor(source.directory, source.path)) < 0)
+        if (error != -EXDEV || link)
+            return error;
+        fd = shoal_path_descriptor(source.directory, source.path);
+        if (fd < 0)
             return error;
     }
     return result(linkat(fd, "", target.directory, target.path, AT_EMPTY_PATH));
@@ -212,7 +217,8 @@ LINUX_CALL(readlinkat, int directory, const char *path, char *to, int capacity)
     if (length == -ENOENT && strncmp(place.path, "/dev/", strlen("/dev/")) == 0 &&
         lstat(place.path, &(struct stat){0}) == 0)
         return -EINVAL; /* a terminal, which is in no name space */
-    length = length < capacity ? length : capacity;
+    if (length >= capacity)
+        length = capacity;
     if (length > 0)
         memcpy(writable(to, (size_t)length), target, (size_t)length);
     return length;

@@ -58,8 +58,9 @@ static long status_at(int directory, const char *path, unsigned flags, struct st
 {
     const struct place place = place_at(directory, path, flags);
     const int native = path_flags(flags & ~LINUX_AT_NO_AUTOMOUNT);
-    return place.fd >= 0 ? status_of_descriptor(place.fd, status)
-                         : result(fstatat(place.directory, place.path, status, native));
+    if (place.fd >= 0)
+        return status_of_descriptor(place.fd, status);
+    return result(fstatat(place.directory, place.path, status, native));
 }
 
 static uint64_t device_to_linux(dev_t device)
@@ -209,8 +210,11 @@ static long set_times(int directory, const char *path, const struct timespec *ti
 {
     if (!path && flags)
         return -EINVAL;
-    if (!path)
-        return directory == LINUX_AT_FDCWD ? -EFAULT : result(futimens(directory, times));
+    if (!path) {
+        if (directory == LINUX_AT_FDCWD)
+            return -EFAULT;
+        return result(futimens(directory, times));
+    }
     const struct place place = place_at(directory, path, flags);
     const int native = path_flags(flags);
     return result(utimensat(place.directory, place.path, times, native));

@@ -59,11 +59,17 @@ static long describe(unsigned request, const struct ifaddrs *link, const struct 
         memcpy(r->address.bytes, data->ifi_address, sizeof data->ifi_address);
         return 0;
     case GET_ADDRESS:
-        return ipv4 ? give_ipv4(ipv4->ifa_addr, r) : -EADDRNOTAVAIL;
+        if (!ipv4)
+            return -EADDRNOTAVAIL;
+        return give_ipv4(ipv4->ifa_addr, r);
     case GET_NETMASK:
-        return ipv4 ? give_ipv4(ipv4->ifa_netmask, r) : -EADDRNOTAVAIL;
+        if (!ipv4)
+            return -EADDRNOTAVAIL;
+        return give_ipv4(ipv4->ifa_netmask, r);
     case GET_BROADCAST:
-        return ipv4 ? give_ipv4(ipv4->ifa_broadaddr, r) : -EADDRNOTAVAIL;
+        if (!ipv4)
+            return -EADDRNOTAVAIL;
+        return give_ipv4(ipv4->ifa_broadaddr, r);
     default:
         return -EOPNOTSUPP; /* as for a driver without ethtool */
     }
@@ -121,8 +127,10 @@ long interface_request(unsigned request, void *argument)
     for (const struct ifaddrs *i = list; i; i = i->ifa_next) {
         if (strncmp(i->ifa_name, r->name, sizeof r->name) != 0)
             continue;
-        link = i->ifa_addr ? link : i;
-        ipv4 = i->ifa_addr && i->ifa_addr->sa_family == AF_INET ? i : ipv4;
+        if (!i->ifa_addr)
+            link = i;
+        if (i->ifa_addr && i->ifa_addr->sa_family == AF_INET)
+            ipv4 = i;
     }
     const long answer = link ? describe(request, link, ipv4, r) : -ENODEV;
     freeifaddrs(list);

@@ -324,7 +324,11 @@ long netlink_request(int fd, const struct iovec *pieces, int count)
         return -EINVAL;
     memcpy(&request, pieces->iov_base, sizeof request.header + sizeof request.family);
     const bool is_lookup = request.header.type == GET_ROUTE && request.family == AF_INET && !is_dump(&request);
-    const int error = is_lookup ? add_found_route(&answer, pieces) : add_listing(&answer);
+    int error;
+    if (is_lookup)
+        error = add_found_route(&answer, pieces);
+    else
+        error = add_listing(&answer);
     if (!error && !send_answer(fd, &answer))
         return -ENOBUFS;
     if ((error || (is_lookup && request.header.flags & FLAG_ACKNOWLEDGE)) && !send_error(fd, &answer, error))

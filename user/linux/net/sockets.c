@@ -82,7 +82,9 @@ LINUX_CALL(connect, int fd, const void *address, int bytes)
 {
     struct sockaddr_storage native;
     const socklen_t length = address_from_linux(address, bytes, &native);
-    return is_netlink(fd) ? netlink_bind(address, length) : result(connect(fd, (struct sockaddr *)&native, length));
+    if (is_netlink(fd))
+        return netlink_bind(address, length);
+    return result(connect(fd, (struct sockaddr *)&native, length));
 }
 
 LINUX_CALL(listen, int fd, int backlog)
@@ -180,9 +182,9 @@ static long option_result(int outcome, int fd, int level, int name, bool reads)
 {
     if (outcome && errno == ENOPROTOOPT && lacks_level(fd, level, reads))
         return -EOPNOTSUPP;
-    return outcome && errno == ENOPROTOOPT
-               ? unsupported(ENOPROTOOPT, "level << 16 | option", (unsigned)(level << 16 | name))
-               : result(outcome);
+    if (outcome && errno == ENOPROTOOPT)
+        return unsupported(ENOPROTOOPT, "level << 16 | option", (unsigned)(level << 16 | name));
+    return result(outcome);
 }
 
 LINUX_CALL(setsockopt, int fd, int level, int option, const void *value, int bytes)
@@ -258,8 +260,9 @@ static socklen_t control_from_linux(const struct linux_message *message, uint8_t
         const struct linux_control c = *(struct linux_control *)(to + at);
         if (c.bytes < CMSG_LEN(0) || c.bytes > bytes - at)
             call_fail(EINVAL);
-        if (c.level == LINUX_SOL_SOCKET ? c.type != SCM_RIGHTS && c.type != SCM_CREDENTIALS
-                                        : c.level != IPPROTO_IP && c.level != IPPROTO_IPV6)
+        const bool is_unknown = c.level == LINUX_SOL_SOCKET ? c.type != SCM_RIGHTS && c.type != SCM_CREDENTIALS
+                                                            : c.level != IPPROTO_IP && c.level != IPPROTO_IPV6;
+        if (is_unknown)
             call_fail((int)-unsupported(EINVAL, "control message", (unsigned)c.type));
         *(struct cmsghdr *)(to + at) =
             (struct cmsghdr){(socklen_t)c.bytes, c.level == LINUX_SOL_SOCKET ? SOL_SOCKET : c.level, c.type};

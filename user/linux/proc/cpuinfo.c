@@ -68,7 +68,8 @@ static void write_place(FILE *to, const struct topology *t, uint32_t id, uint32_
     for (const uint32_t *other = t->apic_ids; other < t->apic_ids + t->cpus; other++) {
         const bool shares_socket = (*other ^ id) >> bits == 0;
         siblings += shares_socket;
-        cores += shares_socket && *other % (1u << t->thread_bits) == 0;
+        if (shares_socket && *other % (1u << t->thread_bits) == 0)
+            cores++;
     }
     fprintf(to, "physical id\t: %u\nsiblings\t: %u\ncore id\t\t: %u\ncpu cores\t: %u\napicid\t\t: %u\n", id >> bits,
             siblings, id % (1u << bits) >> t->thread_bits, cores, id);

@@ -57,7 +57,9 @@ static int read_counts(pid_t pid, struct io_counts *out)
 int write_io_counts(FILE *to, const struct proc_subject *s)
 {
     struct io_counts c = io_counts;
-    const int error = s->pid == getpid() ? 0 : read_counts(s->pid, &c);
+    int error = 0;
+    if (s->pid != getpid())
+        error = read_counts(s->pid, &c);
     if (!error)
         fprintf(to, "rchar: %lu\nwchar: %lu\nsyscr: %lu\nsyscw: %lu\nread_bytes: %lu\nwrite_bytes: %lu\n", c.bytes[0],
                 c.bytes[1], c.calls[0], c.calls[1], c.data_bytes[0], c.data_bytes[1]);

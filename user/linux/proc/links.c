@@ -101,7 +101,9 @@ __attribute__((noinline)) static err_t open_known(pid_t pid, int number, handle_
     if (fd < 0)
         return E_NO_ENTRY;
     const bool is_same = !fstat(fd, &status) && status.st_dev == FILE_DEVICE_IMAGE && (uint32_t)status.st_ino == inode;
-    const err_t err = is_same ? os_handle_dup(shoal_fd_handle(fd), RIGHTS_ALL, file_out) : E_NO_ENTRY;
+    err_t err = E_NO_ENTRY;
+    if (is_same)
+        err = os_handle_dup(shoal_fd_handle(fd), RIGHTS_ALL, file_out);
     close(fd);
     return err;
 }
@@ -127,7 +129,9 @@ static err_t find_descriptor(pid_t pid, int *number, bool wants_handle, struct l
             continue;
         out->descriptor = *number = fd;
         out->flags = fcntl(fd, F_GETFL) | (own ? O_CLOEXEC : 0);
-        return wants_handle ? os_handle_dup(shoal_fd_handle(fd), RIGHTS_ALL, &out->handle) : E_OK;
+        if (wants_handle)
+            return os_handle_dup(shoal_fd_handle(fd), RIGHTS_ALL, &out->handle);
+        return E_OK;
     }
     return E_NO_ENTRY;
 }
@@ -171,7 +175,9 @@ static const char *path_in_proc(const struct proc_subject *s)
 
 err_t follow_descriptor(const struct proc_subject *s, struct proc_link out)
 {
-    return path_in_proc(s) ? E_OK : proc_take_descriptor(s, out.file);
+    if (path_in_proc(s))
+        return E_OK;
+    return proc_take_descriptor(s, out.file);
 }
 
 int write_descriptor(FILE *to, const struct proc_subject *s)
@@ -184,7 +190,9 @@ int write_descriptor(FILE *to, const struct proc_subject *s)
         return 0;
     }
     const err_t err = proc_take_descriptor(s, &file);
-    return err ? shoal_errno(err) : write_linked(to, s->pid, &file);
+    if (err)
+        return shoal_errno(err);
+    return write_linked(to, s->pid, &file);
 }
 
 int write_descriptor_state(FILE *to, const struct proc_subject *s)
@@ -195,8 +203,9 @@ int write_descriptor_state(FILE *to, const struct proc_subject *s)
     const struct note *note = s->pid == getpid() ? note_of(s->number) : NULL;
     uint64_t position = note ? (uint64_t)note->position : 0;
     err_t err = proc_take_descriptor(s, &file);
-    if (!err && !(err = shoal_linked_attributes(&file, &a)) &&
-        (a.kind == FILE_REGULAR || (a.kind == FILE_DIRECTORY && !note)))
+    if (!err)
+        err = shoal_linked_attributes(&file, &a);
+    if (!err && (a.kind == FILE_REGULAR || (a.kind == FILE_DIRECTORY && !note)))
         (void)file_seek(file.handle, shoal_linked_deadline(&file), 0, SEEK_CUR, &position);
     os_handle_close(file.handle);
     if (!err)
@@ -222,7 +231,9 @@ static err_t follow_name(const struct proc_subject *s, process_writer *write, ch
 {
     struct proc_view view;
     err_t err = proc_view_open(s->pid, &view);
-    if (!err && !(err = proc_link_text(&(struct proc_file){.of_process = write}, s, target_out)))
+    if (!err)
+        err = proc_link_text(&(struct proc_file){.of_process = write}, s, target_out);
+    if (!err)
         err = proc_view_reach(&view, target_out);
     proc_view_close(&view);
     return err;
@@ -281,7 +292,8 @@ err_t follow_root(const struct proc_subject *s, struct proc_link out)
     err_t err = take_directory(s->pid, STARTUP_TOP, out.file);
     if (err || out.file->handle)
         return err;
-    if (!(err = proc_view_open(s->pid, &view)) && !view.is_own)
+    err = proc_view_open(s->pid, &view);
+    if (!err && !view.is_own)
         err = proc_view_open_top(&view, &out.file->handle);
     proc_view_close(&view);
     return err;
@@ -293,7 +305,9 @@ err_t follow_directory(const struct proc_subject *s, struct proc_link out)
     err_t err = take_directory(s->pid, STARTUP_DIRECTORY, out.file);
     if (!err && !out.file->handle)
         err = take_directory(s->pid, STARTUP_TOP, out.file);
-    return err || out.file->handle ? err : follow_name(s, write_directory, out.target);
+    if (err || out.file->handle)
+        return err;
+    return follow_name(s, write_directory, out.target);
 }
 
 err_t follow_program(const struct proc_subject *s, struct proc_link out)

@@ -77,7 +77,7 @@ int write_mappings(FILE *to, const struct proc_subject *s)
     struct proc_view view;
     err_t err;
     (void)proc_view_open(s->pid, &view);
-    while (!(err = next_region(s->pid, &r)))
+    for (err = next_region(s->pid, &r); !err; err = next_region(s->pid, &r))
         write_region(to, &view, &r);
     proc_view_close(&view);
     return after_last(err);
@@ -97,7 +97,8 @@ static struct sizes all_private(uint64_t pages)
 static struct sizes estimate(const struct region_info *i, uint64_t pages)
 {
     struct sizes sizes = all_private(pages);
-    sizes.anonymous += !pages && (i->flags & (VM_PRIVATE | VM_READ | VM_EXEC)) == (VM_PRIVATE | VM_READ);
+    if (!pages && (i->flags & (VM_PRIVATE | VM_READ | VM_EXEC)) == (VM_PRIVATE | VM_READ))
+        sizes.anonymous++;
     return sizes;
 }
 
@@ -165,7 +166,8 @@ static bool read_exclusions(pid_t pid, struct exclusions *out)
         !count || count > CORE_EXCLUSIONS_MAX)
         return true;
     const size_t bytes = count * sizeof *out->ranges;
-    if (!(out->ranges = malloc(bytes)))
+    out->ranges = malloc(bytes);
+    if (!out->ranges)
         return false;
     if (peek_whole(pid, request.settings + offsetof(struct core_settings, exclusions), out->ranges, bytes))
         out->count = count;
@@ -228,7 +230,10 @@ int write_mapping_sizes(FILE *to, const struct proc_subject *s)
     while (!next_region(s->pid, &r))
         left.usable += usable_pages(&r.info);
     (void)proc_view_open(s->pid, &view);
-    for (r.info.end = 0; !(err = next_region(s->pid, &r));) {
+    for (r.info.end = 0;;) {
+        err = next_region(s->pid, &r);
+        if (err)
+            break;
         for (struct region part = r; part.info.start < r.info.end; part.info.start = part.info.end) {
             part.info.end = r.info.end;
             part.offset = r.name.inode ? r.offset + (part.info.start - r.info.start) : r.offset;

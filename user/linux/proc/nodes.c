@@ -3,6 +3,7 @@
 #include "proc_nodes.h"
 
 #include <base/assert.h>
+#include <base/try.h>
 #include <string.h>
 #include <sys/param.h>
 #include <unistd.h>
@@ -117,7 +118,10 @@ static int number_in(const char *text, size_t bytes)
 {
     long number = 0;
     for (size_t i = 0; i < bytes; i++) {
-        if (text[i] < '0' || text[i] > '9' || (i && !number) || (number = number * 10 + text[i] - '0') > INT32_MAX)
+        if (text[i] < '0' || text[i] > '9' || (i && !number))
+            return -1;
+        number = number * 10 + text[i] - '0';
+        if (number > INT32_MAX)
             return -1;
     }
     return bytes ? (int)number : -1;
@@ -128,7 +132,8 @@ static err_t take_number(struct proc_tree *tree, uint64_t directory, uint64_t id
     struct process_details process = {.user.effective = geteuid(), .user_group.effective = getegid()};
     size_t before = 0;
     for (size_t i = 0; i < bytes_of(directory); i++)
-        before += is_wildcard(node_file(id)->path[i]);
+        if (is_wildcard(node_file(id)->path[i]))
+            before++;
     ASSERT(before < COUNT_OF(tree->numbers));
     tree->numbers[before] = number;
     if (tree->is_checked)
@@ -161,8 +166,8 @@ static err_t lookup(const struct vfs *v, const struct vfs_step *step, struct vfs
         if (number < 0)
             continue;
         const uint64_t id = id_of(file, start + same + 1);
-        const err_t err = take_number(v->tree, directory, id, number);
-        return err ? err : describe(v, id, node_out);
+        TRY(take_number(v->tree, directory, id, number));
+        return describe(v, id, node_out);
     }
     return E_NO_ENTRY;
 }
@@ -189,7 +194,9 @@ static err_t read_link(const struct vfs *v, const struct vfs_node *link, char ta
                           : E_OK;
     if (tree->linked.handle)
         strcpy(target_out, ".");
-    return err || *target_out ? err : proc_link_text(file, &subject, target_out);
+    if (err || *target_out)
+        return err;
+    return proc_link_text(file, &subject, target_out);
 }
 
 /* The process server decides what a role may see, so modes restrict nobody. */

@@ -1,5 +1,6 @@
 /* Serves the paths that libc's route brings to /proc and /sys. An open file is an anonymous copy of the text, which is
  * made again when it is read from its start. For libc it is read-only, so that a write fails there and comes here. */
+#include <base/try.h>
 #include <fcntl.h>
 #include <idl/file.h>
 #include <os/syscall.h>
@@ -87,7 +88,9 @@ static int text_of(const struct proc_file *file, const struct proc_subject *s, c
     if (fclose(to) == 0 && !failed && !error)
         return 0;
     free(*text_out);
-    return error ? error : ENOMEM;
+    if (error)
+        return error;
+    return ENOMEM;
 }
 
 err_t proc_link_text(const struct proc_file *link, const struct proc_subject *s, char target_out[PATH_BYTES])
@@ -116,10 +119,10 @@ err_t proc_link_text(const struct proc_file *link, const struct proc_subject *s,
 static err_t read_link(const char *path, char target_out[PATH_BYTES])
 {
     struct found f;
-    const err_t err = find(path, false, OPEN_NAME_ONLY, &f);
-    if (err)
-        return err;
-    return f.place.node.kind == FILE_SYMLINK ? proc_link_text(f.file, &f.subject, target_out) : E_INVALID;
+    TRY(find(path, false, OPEN_NAME_ONLY, &f));
+    if (f.place.node.kind != FILE_SYMLINK)
+        return E_INVALID;
+    return proc_link_text(f.file, &f.subject, target_out);
 }
 
 static err_t attributes(const char *path, bool follow, struct file_attributes *out)
@@ -127,9 +130,7 @@ static err_t attributes(const char *path, bool follow, struct file_attributes *o
     char canonical[PROC_PATH_BYTES];
     struct found f;
     const struct vfs_node *node = &f.place.node;
-    const err_t err = find(path, follow, OPEN_NAME_ONLY, &f);
-    if (err)
-        return err;
+    TRY(find(path, follow, OPEN_NAME_ONLY, &f));
     node_path(&f.tree, node->id, canonical);
     *out = (struct file_attributes){
         node->kind, node->mode, 1, node->user, node->group, FILE_DEVICE_PROC, .inode = inode_of_path(canonical)};
@@ -137,8 +138,12 @@ static err_t attributes(const char *path, bool follow, struct file_attributes *o
         out->mode = proc_descriptor_mode(&f.subject);
     if (node_ends_with(node->id, "/task")) { /* programs count their threads by it */
         out->links = 2;
-        for (int id = 0; id < INT32_MAX && (id = proc_next_thread(f.subject.pid, id)) >= 0; id++)
+        for (int id = 0; id < INT32_MAX; id++) {
+            id = proc_next_thread(f.subject.pid, id);
+            if (id < 0)
+                break;
             out->links++;
+        }
     }
     return E_OK;
 }
@@ -183,7 +188,9 @@ static int open_found(const struct found *f, uint32_t flags, bool close_on_exec)
     if (!error && note_add(fd, note))
         return fd;
     close(fd);
-    errno = error ? error : ENOMEM;
+    if (!error)
+        error = ENOMEM;
+    errno = error;
     return -1;
 }
 

@@ -72,7 +72,8 @@ size_t proc_count_processes(void)
     size_t count = 0;
     do {
         uint32_t *longer = realloc(list, count * sizeof *list + PROCESS_PIDS_PIDS_MAX);
-        list = longer ? longer : list;
+        if (longer)
+            list = longer;
         if (!longer || process_pids(shoal_process_server(), DEADLINE_NEVER, position, &position, list + count,
                                     PROCESS_PIDS_PIDS_MAX, &bytes)) {
             free(list);
@@ -130,7 +131,8 @@ int proc_next_thread(pid_t pid, int least)
                    : -1;
     runtime_lock();
     for (const struct task *t = tasks; t; t = t->next)
-        found = t->id >= least && (found < 0 || t->id < found) ? t->id : found;
+        if (t->id >= least && (found < 0 || t->id < found))
+            found = t->id;
     runtime_unlock();
     return found;
 }
@@ -339,8 +341,10 @@ static err_t copy_part(FILE *to, pid_t pid, enum process_part part, bool is_text
 int write_part(FILE *to, pid_t pid, enum process_part part, bool is_text)
 {
     const err_t err = copy_part(to, pid, part, is_text, &(char){0});
-    if (err == E_NOT_FOUND || err == E_NOT_SUPPORTED)
-        return err == E_NOT_FOUND ? ESRCH : EACCES;
+    if (err == E_NOT_FOUND)
+        return ESRCH;
+    if (err == E_NOT_SUPPORTED)
+        return EACCES;
     return shoal_errno(err);
 }
 

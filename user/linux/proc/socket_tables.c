@@ -80,7 +80,10 @@ static void write_sockets_of(struct listing *l, pid_t pid)
 {
     struct process_details process = {0};
     struct linked_file file;
-    for (int fd = 0; (fd = proc_next_descriptor(pid, fd)) >= 0; fd++) {
+    for (int fd = 0;; fd++) {
+        fd = proc_next_descriptor(pid, fd);
+        if (fd < 0)
+            break;
         struct handle_info info;
         if (proc_take_descriptor(&(struct proc_subject){.pid = pid, .number = fd}, &file))
             continue;
@@ -108,7 +111,11 @@ void write_sockets(FILE *to, const struct proc_subject *unused, int kind)
     (void)os_handle_info(net, &server);
     os_handle_close(net);
     struct listing l = {.to = to, .kind = kind, .server = server.serial};
-    for (pid_t pid = 0; (pid = proc_next_process(pid)) >= 0; pid++)
+    for (pid_t pid = 0;; pid++) {
+        pid = proc_next_process(pid);
+        if (pid < 0)
+            break;
         write_sockets_of(&l, pid);
+    }
     tdestroy(l.seen, keep_badge);
 }

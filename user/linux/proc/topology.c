@@ -78,7 +78,9 @@ static uint32_t bits_of(const struct topology *t, const struct proc_subject *s, 
         return t->thread_bits;
     if (group == OF_CACHE)
         return cache_at((uint32_t)s->number).bits;
-    return group == OF_DIE ? die_bits() : socket_bits();
+    if (group == OF_DIE)
+        return die_bits();
+    return socket_bits();
 }
 
 static uint32_t apic_id_of(const struct topology *t, const struct proc_subject *s, int group)

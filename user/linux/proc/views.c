@@ -58,7 +58,9 @@ err_t proc_view_open_top(const struct proc_view *view, handle_t *directory_out)
 {
     if (view->root || view->is_local)
         return shoal_open_top(view->root, directory_out);
-    return has_local_names() ? E_ACCESS : shoal_open_top(os_startup_handle(STARTUP_NAMES), directory_out);
+    if (has_local_names())
+        return E_ACCESS;
+    return shoal_open_top(os_startup_handle(STARTUP_NAMES), directory_out);
 }
 
 err_t proc_view_reach(const struct proc_view *view, char path[PATH_BYTES])

@@ -34,7 +34,9 @@ LINUX_CALL(sched_setaffinity, pid_t thread, unsigned bytes, const void *wanted)
         return -ESRCH;
     runtime_lock();
     const struct task *target = task_find(thread);
-    const int error = target ? shoal_set_affinity(target->thread, sizeof set, &set) : 0;
+    int error = 0;
+    if (target)
+        error = shoal_set_affinity(target->thread, sizeof set, &set);
     runtime_unlock();
     return target ? -error : result(sched_setaffinity(thread, sizeof set, &set));
 }

@@ -82,7 +82,9 @@ static long create(const struct clone_request *request, int *pidfd)
         return unsupported(EINVAL, "flags", flags);
     if (flags & CLONE_SYSVSEM)
         unsupported(0, "ignored flag", CLONE_SYSVSEM);
-    return flags & CLONE_PIDFD ? create_with_pidfd(request, pidfd) : create_process(request);
+    if (flags & CLONE_PIDFD)
+        return create_with_pidfd(request, pidfd);
+    return create_process(request);
 }
 
 LINUX_CALL(clone, uint64_t flags, uint64_t stack, pid_t *parent_id, pid_t *child_id, uint64_t tls)

@@ -35,7 +35,11 @@ LINUX_CALL(membarrier, int command, unsigned flags)
     if (command != PRIVATE_EXPEDITED && command != REGISTER_PRIVATE_EXPEDITED)
         return unsupported(EINVAL, "command", (unsigned)command);
     runtime_lock();
-    const long error = command == PRIVATE_EXPEDITED ? interrupt_threads() : map_page();
+    long error;
+    if (command == PRIVATE_EXPEDITED)
+        error = interrupt_threads();
+    else
+        error = map_page();
     runtime_unlock();
     return error;
 }

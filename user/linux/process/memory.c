@@ -14,6 +14,7 @@
  * - The error for the image is EPERM, as for a mapping that Linux has sealed. */
 #include <abi/address_space.h>
 #include <base/compare.h>
+#include <base/try.h>
 #include <os/memory.h>
 #include <os/startup.h>
 #include <sys/mman.h>
@@ -98,8 +99,9 @@ static bool meets_runtime(const void *at, uint64_t bytes)
 /* For a mapping that the guest wants in the place of a part. */
 static long refuse_place(const void *at, uint64_t bytes, int area_error)
 {
-    return meets(image(), (uint64_t)at, bytes) ? unsupported(EPERM, "address", image().start)
-                                               : unsupported(area_error, "address", STARTUP_VA);
+    if (meets(image(), (uint64_t)at, bytes))
+        return unsupported(EPERM, "address", image().start);
+    return unsupported(area_error, "address", STARTUP_VA);
 }
 
 /* Applies `change` to the pieces of a range that lie outside the parts. */
@@ -115,9 +117,8 @@ static long around_runtime(void *range, uint64_t bytes, long (*change)(void *at,
     if (at >= image().start && end <= image().end)
         return -EPERM;
     for (const struct part *part = parts; part < parts + COUNT_OF(parts) && part->start < end; part++) {
-        const long error = at < part->start ? change((void *)at, part->start - at, how) : 0;
-        if (error)
-            return error;
+        if (at < part->start)
+            TRY(change((void *)at, part->start - at, how));
         at = larger(at, part->end);
     }
     return at < end ? change((void *)at, end - at, how) : 0;
@@ -151,8 +152,8 @@ LINUX_CALL(mmap, void *at, size_t bytes, unsigned protection, int flags, int fd,
         return map(NULL, bytes, protection, flags, fd, offset);
     if (protection != PROT_NONE || (flags & ~MAP_NORESERVE) != RESERVATION)
         return refuse_place(at, bytes, ENOMEM);
-    const long error = around_runtime(at, bytes, reserve, flags);
-    return error ? error : (long)at;
+    TRY(around_runtime(at, bytes, reserve, flags));
+    return (long)at;
 }
 
 static long unmap(void *at, size_t bytes, int unused)
@@ -183,7 +184,9 @@ LINUX_CALL(mprotect, void *at, size_t bytes, unsigned protection)
 /* There are no protection keys. */
 LINUX_CALL(pkey_mprotect, void *at, size_t bytes, unsigned protection, int key)
 {
-    return key == -1 ? linux_mprotect(at, bytes, protection) : -EINVAL;
+    if (key != -1)
+        return -EINVAL;
+    return linux_mprotect(at, bytes, protection);
 }
 
 LINUX_CALL(msync, void *at, size_t bytes, int flags)
@@ -194,7 +197,9 @@ LINUX_CALL(msync, void *at, size_t bytes, int flags)
 static long advise(void *at, size_t bytes, int advice)
 {
     const long error = result(madvise(at, bytes, advice));
-    return error == -EINVAL && madvise(NULL, 0, advice) ? unsupported(EINVAL, "advice", (unsigned)advice) : error;
+    if (error != -EINVAL || !madvise(NULL, 0, advice))
+        return error;
+    return unsupported(EINVAL, "advice", (unsigned)advice);
 }
 
 LINUX_CALL(madvise, void *at, size_t bytes, int advice)
@@ -263,8 +268,11 @@ LINUX_CALL(shmat, int id, const void *at, int flags)
     const void *start = (const void *)page_down((uint64_t)at);
     if (at && shmctl(id, IPC_STAT, &status))
         return -errno;
-    if (at && meets_runtime(start, status.shm_segsz))
-        return flags & SHM_REMAP ? refuse_place(start, status.shm_segsz, EINVAL) : -EINVAL;
+    if (at && meets_runtime(start, status.shm_segsz)) {
+        if (!(flags & SHM_REMAP))
+            return -EINVAL;
+        return refuse_place(start, status.shm_segsz, EINVAL);
+    }
     return pointers_remapped(result((long)shmat(id, at, flags)));
 }
 

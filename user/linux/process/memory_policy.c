@@ -45,7 +45,8 @@ static uint32_t relative_nodes(uint32_t given, uint32_t usable)
     for (uint32_t rest = usable; given; given >>= 1) {
         nodes |= given & 1 ? rest & -rest : 0;
         rest &= rest - 1;
-        rest = rest ? rest : usable;
+        if (!rest)
+            rest = usable;
     }
     return nodes;
 }

@@ -133,8 +133,11 @@ enum { OF_PROCESS = 1, OF_USER = 3, CLASS_SHIFT = 13, CLASS_REAL_TIME = 1, CLASS
 
 static long check_target(int which, pid_t who)
 {
-    if (which != OF_PROCESS)
-        return which > OF_PROCESS && which <= OF_USER ? unsupported(EINVAL, "which", (unsigned)which) : -EINVAL;
+    if (which != OF_PROCESS) {
+        if (which <= OF_PROCESS || which > OF_USER)
+            return -EINVAL;
+        return unsupported(EINVAL, "which", (unsigned)which);
+    }
     return linux_sched_getscheduler(who) < 0 ? -ESRCH : 0;
 }
 

@@ -36,7 +36,8 @@ LINUX_CALL(prctl, int option, uint64_t argument, uint64_t third, uint64_t fourth
         *OUT((uint32_t **)argument) = task.clear_id;
         return 0;
     case PR_SET_PDEATHSIG:
-        argument = argument < SIGNAL_COUNT ? (uint64_t)signal_from_linux((int)argument) : argument;
+        if (argument < SIGNAL_COUNT)
+            argument = (uint64_t)signal_from_linux((int)argument);
         break;
     case PR_GET_PDEATHSIG:
     case PR_GET_CHILD_SUBREAPER:

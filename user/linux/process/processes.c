@@ -57,7 +57,9 @@ static long execute_at(const struct place *place, char *const *arguments, char *
         return result(execve(absolute, arguments, environment));
     const int fd = openat(place->directory, place->path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
     const bool is_linux = shoal_fd_kind(fd) == FILE_REGULAR && !shoal_linux_program(fd, &elf);
-    const long error = is_linux ? execute_open_file(fd, arguments, environment) : 0;
+    long error = 0;
+    if (is_linux)
+        error = execute_open_file(fd, arguments, environment);
     close(fd);
     if (error)
         return error;
@@ -73,7 +75,8 @@ LINUX_CALL(execveat, int directory, const char *path, char *const *arguments, ch
     if (flags & ~(LINUX_AT_EMPTY_PATH | LINUX_AT_SYMLINK_NOFOLLOW))
         return -EINVAL;
     const struct place place = place_at(directory, path, flags);
-    arguments = *guest_vector(arguments) ? arguments : unnamed;
+    if (!*guest_vector(arguments))
+        arguments = unnamed;
     environment = guest_vector(environment);
     io_counts_before_exec();
     companion_refuse();
@@ -90,7 +93,9 @@ LINUX_CALL(execveat, int directory, const char *path, char *const *arguments, ch
     const long error = result(execve(path, arguments, environment));
     const bool needs_proc = proc_use == PROC_WAS_NEEDED;
     proc_use = PROC_ALLOWED;
-    return needs_proc ? execute_at(&place, arguments, environment) : error;
+    if (!needs_proc)
+        return error;
+    return execute_at(&place, arguments, environment);
 }
 
 LINUX_CALL(execve, const char *path, char *const *arguments, char *const *environment)
@@ -155,8 +160,12 @@ LINUX_CALL(waitid, int type, pid_t id, struct linux_siginfo *info, unsigned flag
     siginfo_t native;
     info = OUT_OPTIONAL(info);
     usage = OUT_OPTIONAL(usage);
-    if (type == P_PIDFD ? shoal_wait_pidfd(id, &native, wait_options(flags), usage)
-                        : shoal_waitid(type, (id_t)id, &native, wait_options(flags), usage))
+    bool failed;
+    if (type == P_PIDFD)
+        failed = shoal_wait_pidfd(id, &native, wait_options(flags), usage);
+    else
+        failed = shoal_waitid(type, (id_t)id, &native, wait_options(flags), usage);
+    if (failed)
         return -errno;
     if (info)
         *info = native.si_pid ? siginfo_to_linux(&native) : (struct linux_siginfo){0};
@@ -215,7 +224,9 @@ LINUX_CALL(getpid, void)
 
 LINUX_CALL(getppid, void)
 {
-    return task.is_companion ? getpid() : getppid();
+    if (task.is_companion)
+        return getpid();
+    return getppid();
 }
 
 LINUX_CALL(getpgrp, void)

@@ -71,8 +71,10 @@ void task_apply(const struct clone_request *request)
 {
     struct thread_registers *r = &task.guest->registers;
     r->rax = 0;
-    r->rsp = request->stack ? request->stack : r->rsp;
-    r->fs_base = request->flags & CLONE_SETTLS ? request->tls : r->fs_base;
+    if (request->stack)
+        r->rsp = request->stack;
+    if (request->flags & CLONE_SETTLS)
+        r->fs_base = request->tls;
     if ((request->flags & CLONE_CHILD_SETTID) && can_write(request->child_id, sizeof(pid_t)))
         *request->child_id = task.id;
     if (request->flags & CLONE_CHILD_CLEARTID)
@@ -151,7 +153,8 @@ LINUX_CALL(exit, int status)
     while (*link != &task)
         link = &(*link)->next;
     *link = task.next;
-    first_status = task.id == getpid() ? status : first_status;
+    if (task.id == getpid())
+        first_status = status;
     const bool last = !tasks;
     runtime_unlock();
     task_clear_id();

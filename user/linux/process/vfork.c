@@ -48,9 +48,12 @@ static void await_child(handle_t from_child, uint8_t *stack, const uint8_t *befo
     uint8_t after[WINDOW_BYTES];
     uint32_t count = 0;
     err_t err;
-    while ((err = file_read(from_child, DEADLINE_NEVER, FILE_OFFSET_OWN, bytes, after, bytes, &count)) == E_FULL ||
-           err == E_INTERRUPTED)
+    for (;;) {
+        err = file_read(from_child, DEADLINE_NEVER, FILE_OFFSET_OWN, bytes, after, bytes, &count);
+        if (err != E_FULL && err != E_INTERRUPTED)
+            break;
         usleep(RETRY_US); /* the child still needs the stack as it is */
+    }
     for (uint32_t i = 0; !err && i < count; i++)
         if (after[i] != before[i])
             stack[i] = after[i];

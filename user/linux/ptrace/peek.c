@@ -56,8 +56,10 @@ long peek_copy(const struct peek *peek, uint64_t address, void *data, size_t byt
     struct os_memory buffer;
     size_t done = 0;
     long count = 0;
-    if (!bytes || os_memory_create(MIN(bytes, IPC_LENT_MAX), 0, &buffer))
-        return bytes ? -ENOMEM : 0;
+    if (!bytes)
+        return 0;
+    if (os_memory_create(MIN(bytes, IPC_LENT_MAX), 0, &buffer))
+        return -ENOMEM;
     for (bool loaded = false; done < bytes; done += (size_t)count) {
         const bool was_loaded = loaded;
         count = copy_some(peek, &buffer, address + done, (char *)data + done, MIN(bytes - done, buffer.bytes), &loaded);
@@ -78,8 +80,10 @@ static long copy_pieces(const struct peek *peek, const struct iovec *local, long
     guest_pieces(local, local_count, peek->way == PEEK_READ);
     readable(remote, (size_t)remote_count * sizeof *remote);
     while ((here.iov_len || local_count--) && (there.iov_len || remote_count--)) {
-        here = here.iov_len ? here : *local++;
-        there = there.iov_len ? there : *remote++;
+        if (!here.iov_len)
+            here = *local++;
+        if (!there.iov_len)
+            there = *remote++;
         const size_t bytes = MIN(here.iov_len, there.iov_len);
         const long count = peek_copy(peek, (uint64_t)there.iov_base, here.iov_base, bytes);
         if (count < 0)
@@ -96,11 +100,15 @@ static long copy_pieces(const struct peek *peek, const struct iovec *local, long
 LINUX_CALL(process_vm_readv, pid_t pid, const struct iovec *local, long local_count, const struct iovec *remote,
            long remote_count, uint64_t flags)
 {
-    return flags ? -EINVAL : copy_pieces(&(struct peek){pid, 0, PEEK_READ}, local, local_count, remote, remote_count);
+    if (flags)
+        return -EINVAL;
+    return copy_pieces(&(struct peek){pid, 0, PEEK_READ}, local, local_count, remote, remote_count);
 }
 
 LINUX_CALL(process_vm_writev, pid_t pid, const struct iovec *local, long local_count, const struct iovec *remote,
            long remote_count, uint64_t flags)
 {
-    return flags ? -EINVAL : copy_pieces(&(struct peek){pid, 0, PEEK_WRITE}, local, local_count, remote, remote_count);
+    if (flags)
+        return -EINVAL;
+    return copy_pieces(&(struct peek){pid, 0, PEEK_WRITE}, local, local_count, remote, remote_count);
 }

@@ -57,7 +57,8 @@ static struct thread_registers without_debugger(const struct thread_registers *s
 {
     struct thread_registers r = *shown;
     if (!self.is_displaced) {
-        r.rip -= is_at_breakpoint;
+        if (is_at_breakpoint)
+            r.rip--;
         return r;
     }
     if (!has_run_straight(shown))

@@ -67,8 +67,9 @@ static long attach(pid_t id, uint32_t settings)
     runtime_lock();
     const bool is_own = id && task_find(id) && !task.is_companion;
     runtime_unlock();
-    return is_own ? -EPERM
-                  : tracing_result(tracing_attach(shoal_process_server(), DEADLINE_NEVER, (uint32_t)id, settings));
+    if (is_own)
+        return -EPERM;
+    return tracing_result(tracing_attach(shoal_process_server(), DEADLINE_NEVER, (uint32_t)id, settings));
 }
 
 static long resume(pid_t id, enum trace_mode mode, uint64_t signal)
@@ -80,8 +81,9 @@ static long resume(pid_t id, enum trace_mode mode, uint64_t signal)
 static long kill_tracee(pid_t id)
 {
     struct thread_view view;
-    return thread_view(id, id, &view) && (pid_t)view.tracer == getpid() ? result(kill((pid_t)view.process, SIGKILL))
-                                                                        : -ESRCH;
+    if (!thread_view(id, id, &view) || (pid_t)view.tracer != getpid())
+        return -ESRCH;
+    return result(kill((pid_t)view.process, SIGKILL));
 }
 
 static long copy_word(pid_t id, enum peek_way way, uint64_t address, uint64_t *word)
@@ -149,7 +151,9 @@ static long exchange_user_word(struct visit *v, uint64_t offset, uint64_t *word)
         return exchange(v, (char *)&v->record.registers + offset, word, sizeof *word);
     if (offset >= DEBUG_REGISTERS)
         return exchange_debug_register(v, (offset - DEBUG_REGISTERS) / sizeof *word, word);
-    return v->writes ? -EIO : exchange(v, &(uint64_t){0}, word, sizeof *word);
+    if (v->writes)
+        return -EIO;
+    return exchange(v, &(uint64_t){0}, word, sizeof *word);
 }
 
 /* The part of the area that is left to software describes a signal frame in the record, and has XCR0 for a tracer. */
@@ -174,7 +178,9 @@ static long exchange_set(struct visit *v, uint64_t set, struct iovec *given)
         return exchange(v, &v->record.registers, given->iov_base,
                         given->iov_len = MIN(given->iov_len, sizeof v->record.registers));
     const size_t bytes = set == SET_LEGACY ? LEGACY_BYTES : MIN(v->record.vectors.bytes, sizeof v->record.vectors);
-    return bytes ? exchange_vectors(v, given->iov_base, given->iov_len = MIN(given->iov_len, bytes)) : -ENODEV;
+    if (!bytes)
+        return -ENODEV;
+    return exchange_vectors(v, given->iov_base, given->iov_len = MIN(given->iov_len, bytes));
 }
 
 static long describe_call(const struct visit *v, void *to, size_t capacity)
@@ -220,16 +226,22 @@ static long use_record(struct visit *v, long request, uint64_t address, uint64_t
         return exchange_set(v, address, (struct iovec *)data);
     case GETSIGINFO:
     case SETSIGINFO:
-        return r->info.number ? exchange(v, &r->info, (void *)data, sizeof r->info) : -EINVAL;
+        if (!r->info.number)
+            return -EINVAL;
+        return exchange(v, &r->info, (void *)data, sizeof r->info);
     case GETSIGMASK:
     case SETSIGMASK:
-        return address == sizeof r->mask ? exchange(v, &r->mask, (void *)data, sizeof r->mask) : -EINVAL;
+        if (address != sizeof r->mask)
+            return -EINVAL;
+        return exchange(v, &r->mask, (void *)data, sizeof r->mask);
     case GETEVENTMSG:
         return exchange(v, &r->message, (void *)data, sizeof r->message);
     case GET_SYSCALL_INFO:
         return describe_call(v, (void *)data, address);
     case LISTEN:
-        return r->info.code >> 8 == EVENT_STOP ? resume(v->id, TRACE_LISTEN, 0) : -EIO;
+        if (r->info.code >> 8 != EVENT_STOP)
+            return -EIO;
+        return resume(v->id, TRACE_LISTEN, 0);
     default:
         return unsupported(EIO, "request", (unsigned long)request);
     }
@@ -257,7 +269,9 @@ LINUX_CALL(ptrace, long request, pid_t id, uint64_t address, uint64_t data)
     case ATTACH:
         return attach(id, 0);
     case SEIZE:
-        return are_options && !address ? attach(id, (uint32_t)data | TRACE_SEIZED) : -EIO;
+        if (!are_options || address)
+            return -EIO;
+        return attach(id, (uint32_t)data | TRACE_SEIZED);
     case SETOPTIONS:
         if (!are_options)
             return -EINVAL;

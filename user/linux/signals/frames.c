@@ -113,7 +113,9 @@ LINUX_CALL(sigaltstack, const struct alternate_stack *stack, struct alternate_st
 {
     const uint64_t sp = task.guest->registers.rsp;
     const struct alternate_stack old = describe_alternate_stack(sp);
-    const int error = stack ? set_alternate_stack(*IN(stack), sp) : 0;
+    int error = 0;
+    if (stack)
+        error = set_alternate_stack(*IN(stack), sp);
     if (!error && before)
         *OUT(before) = old;
     return error;

@@ -307,7 +307,9 @@ static uint64_t detail_of(pid_t pid, const struct linux_siginfo *info)
 
 LINUX_CALL(rt_sigqueueinfo, pid_t pid, int signal, const struct linux_siginfo *info)
 {
-    return pid <= 0 ? -ESRCH : send_to_processes(pid, signal, detail_of(pid, IN(info)));
+    if (pid <= 0)
+        return -ESRCH;
+    return send_to_processes(pid, signal, detail_of(pid, IN(info)));
 }
 
 LINUX_CALL(rt_tgsigqueueinfo, pid_t pid, pid_t thread, int signal, const struct linux_siginfo *info)

@@ -29,7 +29,8 @@ int main(int argc, char **argv)
     int previous = start ? getc(text) : ' ';
     for (long at = start; at < end; at++) {
         int c = getc_unlocked(text);
-        words += isspace(previous) && !isspace(c);
+        if (isspace(previous) && !isspace(c))
+            words++;
         previous = c;
     }
     printf("%ld\n", words);

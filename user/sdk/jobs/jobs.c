@@ -29,7 +29,9 @@ static err_t add_option(struct control *c, struct sched_draft *draft, const char
     snprintf(key, sizeof key, "%.*s", (int)(equals - option), option);
     if (strcasecmp(key, "command") == 0)
         return control_fail(c, E_INVALID, "the command is not an option");
-    return sched_draft_option(draft, key, equals + 1) ? E_OK : control_fail(c, E_INVALID, "%s", draft->error);
+    if (sched_draft_option(draft, key, equals + 1))
+        return E_OK;
+    return control_fail(c, E_INVALID, "%s", draft->error);
 }
 
 err_t shoal_job_submit(handle_t cluster, uint64_t deadline, const char *const options[], const char *const command[],
@@ -77,7 +79,9 @@ err_t shoal_job_wait(handle_t cluster, uint64_t deadline, uint64_t job, struct j
     struct control c;
     uint64_t from = deadline > shoal_now_ns() ? deadline : shoal_now_ns();
     err_t err = open_job(&c, cluster, from < SHOAL_NEVER - margin ? from + margin : SHOAL_NEVER, job, row_out);
-    return finish(&c, err ? err : control_job_wait(&c, row_out, deadline));
+    if (!err)
+        err = control_job_wait(&c, row_out, deadline);
+    return finish(&c, err);
 }
 
 err_t shoal_job_stop(handle_t cluster, uint64_t deadline, uint64_t job)
@@ -85,7 +89,9 @@ err_t shoal_job_stop(handle_t cluster, uint64_t deadline, uint64_t job)
     struct control c;
     struct job_row row;
     err_t err = open_job(&c, cluster, deadline, job, &row);
-    return finish(&c, err ? err : control_job_stop(&c, &row));
+    if (!err)
+        err = control_job_stop(&c, &row);
+    return finish(&c, err);
 }
 
 err_t shoal_job_scale(handle_t cluster, uint64_t deadline, uint64_t job, uint32_t count)
@@ -93,7 +99,9 @@ err_t shoal_job_scale(handle_t cluster, uint64_t deadline, uint64_t job, uint32_
     struct control c;
     struct job_row row;
     err_t err = open_job(&c, cluster, deadline, job, &row);
-    return finish(&c, err ? err : control_job_scale(&c, &row, count));
+    if (!err)
+        err = control_job_scale(&c, &row, count);
+    return finish(&c, err);
 }
 
 err_t shoal_jobs(handle_t cluster, uint64_t deadline, void (*visit)(const struct job_row *job, void *context),

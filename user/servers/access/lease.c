@@ -4,6 +4,7 @@
 #include "lease.h"
 #include "access.h"
 
+#include <base/try.h>
 #include <idl/cluster.h>
 #include <idl/lease.h>
 #include <os/serve.h>
@@ -45,8 +46,9 @@ static err_t start_holder(const struct lease_request *request, int result_fd)
         return E_NO_MEMORY;
     os_spawn_fd(&spawn, STDIN_FILENO, shoal_fd_handle(input[0]));
     os_spawn_fd(&spawn, STDOUT_FILENO, shoal_fd_handle(result_fd));
-    err_t err =
-        write(input[1], request, sizeof *request) == sizeof *request ? role_spawn_admin(&spawn, &holder) : E_NO_MEMORY;
+    err_t err = E_NO_MEMORY;
+    if (write(input[1], request, sizeof *request) == sizeof *request)
+        err = role_spawn_admin(&spawn, &holder);
     close(input[0]);
     close(input[1]);
     if (!err)
@@ -68,7 +70,9 @@ err_t lease_acquire(const struct lease_request *request, uint64_t *fence_out)
         err = E_UNKNOWN;
     close(output[0]);
     *fence_out = result.fence;
-    return err ? err : (err_t)result.err;
+    if (err)
+        return err;
+    return (err_t)result.err;
 }
 
 /* ---- the holder ---- */
@@ -128,14 +132,11 @@ static err_t take_lock(void)
 static err_t publish(struct server *server)
 {
     char name[SHOAL_KEY_MAX + 1];
-    err_t err = os_create(os_budget(), OBJECT_ENDPOINT, 0, 0, 0, &server->endpoint);
-    if (!err)
-        err = os_create(os_budget(), OBJECT_NOTIFICATION, 0, 0, 0, &lease.timer);
-    if (!err)
-        err = os_server_bind(server, lease.timer);
-    return err ? err
-               : cluster_name_register(shoal_cluster(), shoal_in_ms(CLUSTER_LIMIT_MS), name_of(lease.request.id, name),
-                                       server->endpoint);
+    TRY(os_create(os_budget(), OBJECT_ENDPOINT, 0, 0, 0, &server->endpoint));
+    TRY(os_create(os_budget(), OBJECT_NOTIFICATION, 0, 0, 0, &lease.timer));
+    TRY(os_server_bind(server, lease.timer));
+    return cluster_name_register(shoal_cluster(), shoal_in_ms(CLUSTER_LIMIT_MS), name_of(lease.request.id, name),
+                                 server->endpoint);
 }
 
 int lease_main(int argc, char **argv)
@@ -146,7 +147,9 @@ int lease_main(int argc, char **argv)
     if (read(STDIN_FILENO, &lease.request, sizeof lease.request) != sizeof lease.request)
         return 2;
     err_t err = take_lock();
-    struct lease_result result = {err ? err : publish(&server), lease.hold.fence};
+    if (!err)
+        err = publish(&server);
+    struct lease_result result = {err, lease.hold.fence};
     if (write(STDOUT_FILENO, &result, sizeof result) == sizeof result && !result.err) {
         close(STDIN_FILENO);
         close(STDOUT_FILENO);

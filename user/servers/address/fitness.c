@@ -38,11 +38,13 @@ static bool is_shutting_down(void)
 struct unfitness fitness_check(handle_t net, uint32_t own_node)
 {
     uint32_t address, own, netmask;
-    const char *fault;
     if (net_cluster_address(net, DEADLINE_NEVER, &address) ||
         net_status(net, DEADLINE_NEVER, &own, &netmask, NULL, NULL, NULL) || !own)
         return (struct unfitness){"this node has no network", LOG_SEVERITY_INFO};
-    if ((fault = placement_fault(address, own, netmask)) || (fault = logins_fault()))
+    const char *fault = placement_fault(address, own, netmask);
+    if (!fault)
+        fault = logins_fault();
+    if (fault)
         return (struct unfitness){fault, LOG_SEVERITY_ERROR};
     if (is_shutting_down())
         return (struct unfitness){"this node is shutting down", LOG_SEVERITY_INFO};

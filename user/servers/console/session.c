@@ -5,6 +5,7 @@
 #include <abi/signal.h>
 #include <abi/terminal_name.h>
 #include <base/format.h>
+#include <base/try.h>
 #include <os/memory.h>
 #include <os/ration.h>
 #include <os/service.h>
@@ -38,8 +39,8 @@ err_t terminal_publish(uint32_t number)
     char name[16];
     handle_t handle;
     base_format(name, sizeof name, "tty%u", number);
-    err_t err = os_handle_mint(console.endpoint, number + 1, FILE_RIGHTS, &handle);
-    return err ? err : os_publish(name, handle);
+    TRY(os_handle_mint(console.endpoint, number + 1, FILE_RIGHTS, &handle));
+    return os_publish(name, handle);
 }
 
 static void replace(handle_t *slot, handle_t handle)
@@ -125,8 +126,10 @@ static err_t handle_configure(struct request *r, const struct terminal_configure
     struct terminal_settings settings;
     struct terminal *t = terminal_of(r);
     uint32_t events;
-    if (!t || in->settings_length != sizeof settings)
-        return t ? E_INVALID : E_BAD_HANDLE;
+    if (!t)
+        return E_BAD_HANDLE;
+    if (in->settings_length != sizeof settings)
+        return E_INVALID;
     memcpy(&settings, in->settings, sizeof settings);
     os_mutex_lock(&t->line.lock);
     tty_configure(&t->line.tty, &settings, &events);
@@ -148,8 +151,10 @@ static err_t handle_queues(struct request *r, const struct terminal_queues_in *i
 static err_t handle_packets(struct request *r, const struct terminal_packets_in *in, struct terminal_packets_out *out)
 {
     struct terminal *t = terminal_of(r);
-    if (!t || !(r->badge & BADGE_MASTER))
-        return t ? E_NOT_SUPPORTED : E_BAD_HANDLE;
+    if (!t)
+        return E_BAD_HANDLE;
+    if (!(r->badge & BADGE_MASTER))
+        return E_NOT_SUPPORTED;
     os_mutex_lock(&t->line.lock);
     tty_set_packets(&t->line.tty, in->on);
     terminal_changed(t, 0);
@@ -204,8 +209,10 @@ static uint32_t first_for(uint32_t user)
 {
     struct share_use use = {.capacity = TERMINALS_MAX - RATIONED - TERMINAL_FIRST_PTY};
     for (uint32_t number = TERMINAL_FIRST_PTY; number < TERMINALS_MAX - RATIONED; number++) {
-        use.used += is_used(number);
-        use.held += is_used(number) && console.terminals[number]->user == user;
+        if (is_used(number))
+            use.used++;
+        if (is_used(number) && console.terminals[number]->user == user)
+            use.held++;
     }
     return os_share_grants(user, use, 1, "terminals") ? TERMINAL_FIRST_PTY : TERMINALS_MAX - RATIONED;
 }
@@ -223,12 +230,12 @@ static err_t handle_create(struct request *r, const struct terminal_create_in *i
     uint32_t number = first_for(caller_user(r));
     while (number < TERMINALS_MAX && is_used(number))
         number++;
-    err_t err = may_create(r, number) ? terminal_make(number) : E_FULL;
-    if (err)
-        return err;
+    if (!may_create(r, number))
+        return E_FULL;
+    TRY(terminal_make(number));
     console.terminals[number]->user = caller_user(r);
     out->master_give = true;
-    err = os_handle_mint(console.endpoint, (number + 1) | BADGE_MASTER, FILE_RIGHTS, &out->master);
+    err_t err = os_handle_mint(console.endpoint, (number + 1) | BADGE_MASTER, FILE_RIGHTS, &out->master);
     if (err)
         destroy(console.terminals[number]);
     return err;

@@ -22,7 +22,8 @@ static void ask(struct watch *watch, const struct volume *v, struct disk_health 
         watch->late_answers = 0;
         return;
     }
-    watch->late_answers += watch->late_answers < DOUBLINGS_MAX;
+    if (watch->late_answers < DOUBLINGS_MAX)
+        watch->late_answers++;
     watch->ask_after = os_deadline_ms((uint64_t)PAUSE_MS << watch->late_answers);
 }
 

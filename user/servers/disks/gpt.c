@@ -1,6 +1,7 @@
 /* Reads and writes GUID partition tables. Every field from the disk is checked before it is used. */
 #include "gpt.h"
 
+#include <base/try.h>
 #include <string.h>
 #include <zlib.h>
 
@@ -81,7 +82,8 @@ static void decode_entries(const struct medium *m, const struct header *h, struc
 {
     uint32_t used = 0;
     for (const struct entry *e = entries; e < entries + h->entry_count; e++) {
-        used += is_used(e);
+        if (is_used(e))
+            used++;
         for (uint32_t role = 0; role < DISK_ROLES; role++) {
             if (gpt->partitions[role].bytes || memcmp(e->type, types[role], GUID_BYTES) != 0 || !is_sound(h, e))
                 continue;
@@ -148,8 +150,8 @@ static void encode_entries(const struct medium *m, const struct gpt *gpt)
 
 static err_t commit_sector(const struct medium *m, uint64_t lba)
 {
-    err_t err = medium_write(m, lba * m->sector_bytes, sector, m->sector_bytes);
-    return err == E_OK ? medium_flush(m) : err;
+    TRY(medium_write(m, lba * m->sector_bytes, sector, m->sector_bytes));
+    return medium_flush(m);
 }
 
 static err_t write_table(const struct medium *m, struct header h, bool primary)
@@ -160,8 +162,8 @@ static err_t write_table(const struct medium *m, struct header h, bool primary)
     h.crc = checksum(&h, sizeof h);
     memset(sector, 0, sizeof sector);
     memcpy(sector, &h, sizeof h);
-    err_t err = medium_write(m, h.entries_lba * m->sector_bytes, entries, GPT_ENTRIES_BYTES);
-    return err == E_OK ? commit_sector(m, h.own_lba) : err;
+    TRY(medium_write(m, h.entries_lba * m->sector_bytes, entries, GPT_ENTRIES_BYTES));
+    return commit_sector(m, h.own_lba);
 }
 
 static err_t write_protective_mbr(const struct medium *m)
@@ -191,8 +193,7 @@ err_t gpt_write(const struct medium *m, const struct gpt *gpt)
                        .entry_bytes = sizeof *entries,
                        .entries_crc = checksum(entries, GPT_ENTRIES_BYTES)};
     random_guid(h.guid);
-    err_t err = write_table(m, h, primary_first);
-    if (err == E_OK)
-        err = write_table(m, h, !primary_first);
-    return err == E_OK ? write_protective_mbr(m) : err;
+    TRY(write_table(m, h, primary_first));
+    TRY(write_table(m, h, !primary_first));
+    return write_protective_mbr(m);
 }

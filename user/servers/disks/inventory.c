@@ -78,7 +78,8 @@ static void probe(struct disk *disk)
     }
     os_log_error("disks: disk%u does not answer", (unsigned)(disk - inventory.disks));
     *v = (struct volume){.medium = v->medium, .content = DISK_UNREADABLE};
-    disk->stalls += disk->stalls < DOUBLINGS_MAX;
+    if (disk->stalls < DOUBLINGS_MAX)
+        disk->stalls++;
 }
 
 /* From the end of a refresh, so that several stalled disks do not use up each other's pause. */
@@ -101,7 +102,8 @@ static err_t record(const struct disk *found)
     if (!disk)
         return E_FULL;
     const uint32_t stalls = strcmp(disk->serial, found->serial) == 0 ? disk->stalls : 0;
-    if (stalls ? os_clock(CLOCK_ID_MONOTONIC_NS) >= disk->probe_after : !is_current(&disk->volume)) {
+    const bool is_due = stalls ? os_clock(CLOCK_ID_MONOTONIC_NS) >= disk->probe_after : !is_current(&disk->volume);
+    if (is_due) {
         struct medium *m = &disk->volume.medium;
         if (m->block)
             os_handle_close(m->block);
@@ -125,7 +127,9 @@ static err_t read_unit(handle_t driver, struct disk *found)
     m->recovery_ms = 0;
     (void)block_recovery(driver, os_deadline_ms(DRIVER_WAIT_MS), &m->recovery_ms);
     m->bytes = sectors * BLOCK_SECTOR;
-    return m->sector_bytes >= BLOCK_SECTOR && SECTOR_MAX % m->sector_bytes == 0 ? record(found) : E_BAD_MESSAGE;
+    if (m->sector_bytes < BLOCK_SECTOR || SECTOR_MAX % m->sector_bytes != 0)
+        return E_BAD_MESSAGE;
+    return record(found);
 }
 
 static err_t read_driver(struct disk *found)

@@ -231,8 +231,11 @@ static err_t initialise(struct disk *disk, bool adds)
 {
     if (disk->read_only)
         return E_READ_ONLY;
-    if (is_in_use(disk))
-        return disk->volume.content == DISK_CHECKING ? volume_add_data(&disk->volume) : E_BUSY;
+    if (is_in_use(disk)) {
+        if (disk->volume.content != DISK_CHECKING)
+            return E_BUSY;
+        return volume_add_data(&disk->volume);
+    }
     bool has_log = is_selected(disk) && with_partition(DISK_ROLE_LOG, 0);
     if (has_log && !adds && (with_partition(DISK_ROLE_DATA, 0) || with_content(DISK_CHECKING)))
         return E_EXISTS; /* a second data partition could be mistaken for the first */

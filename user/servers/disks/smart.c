@@ -27,7 +27,9 @@ struct reading {
 
 static bool fetch(struct reading *r, uint32_t page)
 {
-    const err_t err = r->is_late ? E_TIMED_OUT : medium_health_page(r->medium, page, r->page);
+    err_t err = E_TIMED_OUT;
+    if (!r->is_late)
+        err = medium_health_page(r->medium, page, r->page);
     r->is_late = err == E_TIMED_OUT;
     return err == E_OK;
 }

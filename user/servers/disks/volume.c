@@ -4,6 +4,7 @@
 #include "signature.h"
 
 #include <base/compare.h>
+#include <base/try.h>
 #include <string.h>
 
 #define LOG_BYTES_WANTED (162 * MIB)
@@ -102,8 +103,9 @@ void volume_probe(struct volume *v)
 static uint64_t log_bytes(const struct medium *m)
 {
     uint64_t usable_mib = usable_end(m) / MIB - 1, quarter = usable_mib / 4 * MIB;
-    return quarter > LOG_BYTES_WANTED ? smaller(quarter, LOG_BYTES_MAX)
-                                      : smaller(usable_mib * 3 / 4 * MIB, LOG_BYTES_WANTED);
+    if (quarter > LOG_BYTES_WANTED)
+        return smaller(quarter, LOG_BYTES_MAX);
+    return smaller(usable_mib * 3 / 4 * MIB, LOG_BYTES_WANTED);
 }
 
 static void lay_out(struct volume *v, bool with_log, bool with_data)
@@ -119,8 +121,8 @@ static err_t write_mark(const struct medium *m)
 {
     memset(buffer, 0, m->sector_bytes);
     memcpy(buffer, partitioning_mark, sizeof partitioning_mark);
-    err_t err = medium_write(m, 0, buffer, m->sector_bytes);
-    return err == E_OK ? medium_flush(m) : err;
+    TRY(medium_write(m, 0, buffer, m->sector_bytes));
+    return medium_flush(m);
 }
 
 /* Writes v->gpt unless the steps before failed, and reads back what the disk now holds. */
@@ -148,7 +150,9 @@ static err_t check_blank(const struct volume *v)
 
 err_t volume_claim(struct volume *v)
 {
-    err_t err = v->medium.bytes < VOLUME_BYTES_MIN ? E_RANGE : check_blank(v);
+    err_t err = E_RANGE;
+    if (v->medium.bytes >= VOLUME_BYTES_MIN)
+        err = check_blank(v);
     if (err == E_EXISTS)
         v->content = DISK_FOREIGN;
     if (err != E_OK)
@@ -168,7 +172,9 @@ static err_t clear_ends(const struct medium *m, struct extent e)
         if (err == E_OK)
             err = medium_write(m, e.offset + e.bytes - done - bytes, buffer, bytes);
     }
-    return err == E_OK ? medium_flush(m) : err;
+    if (err != E_OK)
+        return err;
+    return medium_flush(m);
 }
 
 err_t volume_add_data(struct volume *v)
@@ -189,7 +195,9 @@ err_t volume_check_more(struct volume *v)
     if (err != E_OK)
         return err;
     v->checked = next;
-    return next == end ? volume_add_data(v) : E_OK;
+    if (next == end)
+        return volume_add_data(v);
+    return E_OK;
 }
 
 err_t volume_erase(struct volume *v, bool with_log)

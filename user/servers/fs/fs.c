@@ -77,7 +77,9 @@ bool fs_is_client(struct fs *fs, uint32_t node)
 
 uint32_t fs_writers(struct fs *fs)
 {
-    return fs_is_in_large_cluster(fs) ? host_node_count(fs) : members_hosts(&fs->ring->current);
+    if (fs_is_in_large_cluster(fs))
+        return host_node_count(fs);
+    return members_hosts(&fs->ring->current);
 }
 
 err_t fs_find_nodes_up(struct fs *fs, struct node_set *up)
@@ -159,7 +161,9 @@ err_t fs_reserve_ids(struct fs *fs)
         const uint64_t began_at = host_now();
         (void)queues_await_front(fs, &place, ID_RANGES_REGISTER);
         retry.deadline += host_now() - began_at;
-        const err_t err = needs_ids(fs) ? claim_id_range(fs) : E_OK;
+        err_t err = E_OK;
+        if (needs_ids(fs))
+            err = claim_id_range(fs);
         queues_leave(fs, &place);
         if (err && (err != E_CONFLICT || !retry_again(&retry)))
             return E_IO;

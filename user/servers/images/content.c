@@ -6,6 +6,7 @@
 
 #include <abi/paging.h>
 #include <base/assert.h>
+#include <base/try.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <os/log.h>
@@ -94,8 +95,8 @@ static err_t read_exactly(int fd, uint64_t offset, void *to, size_t bytes)
 
 static err_t unpack_once(struct content *c, const struct image_block *block, void *to)
 {
-    err_t err = read_exactly(c->fd, block->offset, c->packed, block->packed_bytes);
-    return err ? err : image_block_unpack(block, c->packed, to);
+    TRY(read_exactly(c->fd, block->offset, c->packed, block->packed_bytes));
+    return image_block_unpack(block, c->packed, to);
 }
 
 /* Blocks. The second try helps after a restart of the file server, and after a damaged image was added again. */
@@ -174,7 +175,10 @@ static struct content *trim(void)
 {
     const uint64_t now = now_ns(), expired = now > KEEP_NS ? now - KEEP_NS : 0;
     mapped_drop_unused(KEEP_NS);
-    for (struct content **link = &contents, *c; (c = *link); link = &c->next) {
+    for (struct content **link = &contents, *c;; link = &c->next) {
+        c = *link;
+        if (!c)
+            break;
         if (!c->users && !c->mapped_files && c->unused_since_ns < expired && c != being_pinned) {
             *link = c->next;
             return c;
@@ -281,9 +285,8 @@ static err_t read_index(struct content *c)
     struct stat status;
     image_hash stored;
     const char *why;
-    err_t err = read_exactly(c->fd, 0, &header, sizeof header);
-    if (err || (err = image_header_check(&header, &why)))
-        return err;
+    TRY(read_exactly(c->fd, 0, &header, sizeof header));
+    TRY(image_header_check(&header, &why));
     image_hash_text(&header, stored);
     if (fstat(c->fd, &status) != 0)
         return E_IO;
@@ -293,24 +296,24 @@ static err_t read_index(struct content *c)
     if (!c->index)
         return E_NO_MEMORY;
     *c->index = header;
-    err = read_exactly(c->fd, sizeof header, c->index + 1, image_index_bytes(&header) - sizeof header);
-    return err ? err : image_index_check(c->index);
+    TRY(read_exactly(c->fd, sizeof header, c->index + 1, image_index_bytes(&header) - sizeof header));
+    return image_index_check(c->index);
 }
 
 static err_t content_read(struct content *c)
 {
-    err_t err = reopen(c);
-    if (err || (err = read_index(c)))
-        return err;
+    TRY(reopen(c));
+    TRY(read_index(c));
     c->packed = malloc(IMAGE_PACKED_BYTES_MAX);
     c->unpacked = calloc(1, IMAGE_BLOCK_BYTES);
     const uint64_t table_bytes = MIN(content_node_bytes / TABLE_SHARE, TABLE_BYTES_MAX) & -PAGE_BYTES;
     c->table_at = (uint64_t)image_block_count(c->index) * IMAGE_BLOCK_BYTES;
     c->buckets = table_bytes / sizeof(struct known_bucket);
-    if ((err = os_cache_create(os_budget(), c->table_at + table_bytes, 0, &c->cache)))
-        return err;
+    TRY(os_cache_create(os_budget(), c->table_at + table_bytes, 0, &c->cache));
     c->fs = (struct erofs){.read = read_root, .context = c, .bytes = c->index->root_bytes};
-    return c->packed && c->unpacked ? erofs_open(&c->fs) : E_NO_MEMORY;
+    if (!c->packed || !c->unpacked)
+        return E_NO_MEMORY;
+    return erofs_open(&c->fs);
 }
 
 /* Uses the image if it is known. Otherwise adds `fresh`, which may be NULL, and returns that. */
@@ -335,7 +338,8 @@ static struct content *use(uint32_t store, const char *hash, struct content *fre
 
 static err_t find_or_read(uint32_t store, const char *hash, struct content **content_out)
 {
-    if ((*content_out = use(store, hash, NULL)))
+    *content_out = use(store, hash, NULL);
+    if (*content_out)
         return E_OK;
     struct content *fresh = calloc(1, sizeof *fresh);
     if (!fresh)
@@ -344,7 +348,9 @@ static err_t find_or_read(uint32_t store, const char *hash, struct content **con
     fresh->store = store;
     fresh->fd = fresh->pin = -1;
     err_t err = content_read(fresh);
-    if (err || (*content_out = use(store, hash, fresh)) != fresh)
+    if (!err)
+        *content_out = use(store, hash, fresh);
+    if (err || *content_out != fresh)
         content_free(fresh);
     return err;
 }
@@ -353,8 +359,15 @@ err_t content_open(const char *hash, uint32_t user, struct content **content_out
 {
     uint32_t store;
     int error = image_locate(user, hash, &store);
-    err_t err = error ? content_error(error) : find_or_read(store, hash, content_out);
-    if (err || !update_pin(*content_out, true) || !(error = image_check(store, hash)))
+    err_t err;
+    if (error)
+        err = content_error(error);
+    else
+        err = find_or_read(store, hash, content_out);
+    if (err || !update_pin(*content_out, true))
+        return err;
+    error = image_check(store, hash);
+    if (!error)
         return err;
     content_close(*content_out); /* a sweep came before the pin */
     return content_error(error);
@@ -375,6 +388,7 @@ err_t content_start(void)
     if (trimmer)
         return E_OK;
     content_node_bytes = machine().usable_bytes;
-    const err_t err = pinner ? E_OK : os_thread_create(pin_thread, NULL, 0, PRIORITY_NORMAL, &pinner);
-    return err ? err : os_thread_create(trim_thread, NULL, 0, PRIORITY_NORMAL, &trimmer);
+    if (!pinner)
+        TRY(os_thread_create(pin_thread, NULL, 0, PRIORITY_NORMAL, &pinner));
+    return os_thread_create(trim_thread, NULL, 0, PRIORITY_NORMAL, &trimmer);
 }

@@ -4,6 +4,7 @@
  * inode number, by which a checkpoint and a mapping know it. */
 #include "layers/layer_events.h"
 
+#include <base/try.h>
 #include <string.h>
 
 static struct object *file_of(const struct request *r)
@@ -49,8 +50,9 @@ static err_t present_attributes(struct object *file, struct file_attributes *out
     *out = file->entry->attributes;
     object_show_attributes(file, out);
     err_t err = follow_copy(file);
-    if (err || !file->copy || (err = file_attributes(file->copy, DEADLINE_NEVER, bytes, sizeof bytes, NULL)))
+    if (err || !file->copy)
         return err;
+    TRY(file_attributes(file->copy, DEADLINE_NEVER, bytes, sizeof bytes, NULL));
     memcpy(out, bytes, sizeof *out);
     out->device = file->entry->attributes.device;
     out->inode = file->entry->attributes.inode;
@@ -65,11 +67,13 @@ static err_t read_to_scratch(struct request *r, uint64_t offset, uint64_t wanted
     const struct erofs_data *data = &file->entry->data;
     if (is_directory(file) || !(file->flags & OPEN_READ))
         return is_directory(file) ? E_IS_DIRECTORY : E_ACCESS;
-    offset = offset == FILE_OFFSET_OWN ? file->position : offset;
-    const err_t err = follow_copy(file);
-    if (err || file->copy)
-        return err ? err : read_copy(file, offset, worker_of(r)->scratch, (uint32_t)wanted, count_out);
-    offset = offset < data->bytes ? offset : data->bytes;
+    if (offset == FILE_OFFSET_OWN)
+        offset = file->position;
+    TRY(follow_copy(file));
+    if (file->copy)
+        return read_copy(file, offset, worker_of(r)->scratch, (uint32_t)wanted, count_out);
+    if (offset >= data->bytes)
+        offset = data->bytes;
     *count_out = (uint32_t)(wanted < data->bytes - offset ? wanted : data->bytes - offset);
     events_of_object(file, *count_out ? IN_ACCESS : 0);
     return erofs_read(&file->layer->content->fs, data, offset, worker_of(r)->scratch, *count_out);
@@ -170,7 +174,10 @@ static err_t list(struct request *r, uint32_t inode_bytes, uint64_t *position, u
         return E_BAD_HANDLE;
     if (!err && !*position)
         err = shared_list(file->layer, file->entry);
-    for (uint64_t next = *position; !err && !(err = entry_next(file->layer, file->entry, &next, &hint, &e));) {
+    for (uint64_t next = *position; !err;) {
+        err = entry_next(file->layer, file->entry, &next, &hint, &e);
+        if (err)
+            break;
         const uint32_t head[2] = {e.kind, (uint32_t)strlen(e.name)}, padded = (head[1] + 3) & ~3u;
         char *at = worker_of(r)->scratch + *used;
         if (*used + sizeof head + padded + inode_bytes > FILE_READDIR_ENTRIES_MAX)
@@ -258,9 +265,9 @@ static err_t lock_copy(const struct object *file, const struct file_lock_in *in)
 /* Nobody can hold an exclusive lock on a file without a copy, so a shared one needs no record. */
 static err_t serve_lock(struct request *r, const struct file_lock_in *in, struct file_lock_out *out)
 {
-    const err_t err = follow_copy(file_of(r));
-    if (err || file_of(r)->copy)
-        return err ? err : lock_copy(file_of(r), in);
+    TRY(follow_copy(file_of(r)));
+    if (file_of(r)->copy)
+        return lock_copy(file_of(r), in);
     return vfs_lock_type(in->type) == FILE_LOCK_SHARED || vfs_lock_type(in->type) == FILE_UNLOCKED ? E_OK
                                                                                                    : E_NOT_SUPPORTED;
 }

@@ -5,6 +5,7 @@
 #include "server.h"
 
 #include <abi/roles.h>
+#include <base/try.h>
 #include <os/log.h>
 #include <os/service.h>
 #include <os/startup.h>
@@ -49,12 +50,13 @@ static err_t serve_mount(struct request *r, const struct images_mount_in *in, st
     struct content *content;
     struct layer *l;
     uint32_t user;
-    err_t err = user_of(in->names, &user);
-    if (err || (err = start_helpers()) || (err = content_open(in->hash, user, &content)) ||
-        (err = layer_create(content, request_take(r, in->names), user, &l)))
-        return err;
+    TRY(user_of(in->names, &user));
+    TRY(start_helpers());
+    TRY(content_open(in->hash, user, &content));
+    TRY(layer_create(content, request_take(r, in->names), user, &l));
     out->root_give = true;
-    if ((err = object_create(l, NULL, 0, &out->root)))
+    err_t err = object_create(l, NULL, 0, &out->root);
+    if (err)
         layer_destroy(l);
     return err;
 }
@@ -63,14 +65,18 @@ static err_t serve_make_group_store(struct request *r, const struct images_make_
                                     struct images_make_group_store_out *out)
 {
     uint32_t user;
-    return user_of(in->names, &user) ? E_ACCESS : stores_prepare(user, in->group);
+    if (user_of(in->names, &user))
+        return E_ACCESS;
+    return stores_prepare(user, in->group);
 }
 
 static err_t serve_make_store(struct request *r, const struct images_make_store_in *in,
                               struct images_make_store_out *out)
 {
     uint32_t user;
-    return user_of(in->names, &user) ? E_ACCESS : stores_prepare(user, user);
+    if (user_of(in->names, &user))
+        return E_ACCESS;
+    return stores_prepare(user, user);
 }
 
 static err_t serve_environment(struct request *r, const struct images_environment_in *in,
@@ -78,9 +84,9 @@ static err_t serve_environment(struct request *r, const struct images_environmen
 {
     struct content *content;
     uint32_t user;
-    err_t err = user_of(in->names, &user);
-    if (err || (err = start_helpers()) || (err = content_open(in->hash, user, &content)))
-        return err;
+    TRY(user_of(in->names, &user));
+    TRY(start_helpers());
+    TRY(content_open(in->hash, user, &content));
     out->root_give = true;
     return environment_enter(content, request_take(r, in->names), user, in->reports ? &out->notices : NULL, &out->root);
 }
@@ -99,7 +105,9 @@ static err_t serve_update_temporary(struct request *r, const struct images_updat
                                     struct images_update_temporary_out *out)
 {
     uint32_t user;
-    return user_of(in->names, &user) ? E_ACCESS : environment_update_temporary(user, in->path, in->copies);
+    if (user_of(in->names, &user))
+        return E_ACCESS;
+    return environment_update_temporary(user, in->path, in->copies);
 }
 
 static err_t serve_reset(struct request *r, const struct images_reset_in *in, struct images_reset_out *out)
@@ -120,8 +128,9 @@ static err_t serve_visit(struct request *r, const struct images_visit_in *in, st
         return E_ACCESS;
     struct layer *l = o->layer;
     os_mutex_lock(&l->mutex);
-    const err_t err =
-        user == l->user || user == OWNER_ADMIN ? object_create(l, NULL, OBJECT_VISIT, &out->root) : E_ACCESS;
+    err_t err = E_ACCESS;
+    if (user == l->user || user == OWNER_ADMIN)
+        err = object_create(l, NULL, OBJECT_VISIT, &out->root);
     os_mutex_unlock(&l->mutex);
     object_release(o);
     out->root_give = !err;

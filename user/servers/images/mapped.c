@@ -2,6 +2,7 @@
  *
  * `lock` guards the table and its entries, and is never held while /data is read. A listed file holds its image. */
 #include <base/assert.h>
+#include <base/try.h>
 #include <os/pager.h>
 #include <os/service.h>
 #include <os/startup.h>
@@ -38,7 +39,9 @@ static err_t supply(const struct mapped_file *file, uint64_t offset)
     const uint64_t start = offset - MIN(before, offset);
     const uint64_t bytes = MIN(offset + IMAGE_BLOCK_BYTES - before, file->data.bytes) - start;
     void *buffer = malloc(bytes);
-    err_t err = buffer ? erofs_read(&file->content->fs, &file->data, start, buffer, bytes) : E_NO_MEMORY;
+    err_t err = E_NO_MEMORY;
+    if (buffer)
+        err = erofs_read(&file->content->fs, &file->data, start, buffer, bytes);
     if (!err)
         err = os_cache_supply(file->cache.memory, start, buffer, bytes, false);
     free(buffer);
@@ -88,8 +91,9 @@ static err_t start_pager(void)
 {
     static struct fault_loop loop = {.serve = serve_fault, .start_thread = start_thread};
     const uint64_t limit = content_node_bytes / TABLES_SHARE & -PAGE_BYTES;
-    const err_t err = budget ? E_OK : os_create(os_budget(), OBJECT_BUDGET, limit, 1, BUDGET_BY_USE, &budget);
-    return err ? err : fault_loop_start(&loop, budget);
+    if (!budget)
+        TRY(os_create(os_budget(), OBJECT_BUDGET, limit, 1, BUDGET_BY_USE, &budget));
+    return fault_loop_start(&loop, budget);
 }
 
 /* With the lock. NULL without memory. */

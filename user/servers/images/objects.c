@@ -80,7 +80,9 @@ err_t object_create(struct layer *l, struct entry *e, uint32_t flags, handle_t *
     *o = (struct object){
         .layer = l, .entry = e, .flags = flags & ~OBJECT_VISIT, .holds = 1, .is_visit = flags & OBJECT_VISIT};
     uint64_t badge = enter(o);
-    err_t err = badge ? os_handle_mint(server_endpoint, badge, CALLER_RIGHTS, handle_out) : E_NO_MEMORY;
+    err_t err = E_NO_MEMORY;
+    if (badge)
+        err = os_handle_mint(server_endpoint, badge, CALLER_RIGHTS, handle_out);
     if (err) {
         take_out(badge);
         free(o);

@@ -1,6 +1,7 @@
 /* Requests for the paths of a root. */
 #include "layers/layer_events.h"
 
+#include <base/try.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -12,7 +13,9 @@ static err_t find(const struct request *r, handle_t directory, const char *text,
     struct vfs_path path;
     struct vfs_place p;
     err_t err = vfs_path_of(r, directory, text, follow, &path);
-    if (!err && !(err = vfs_find(&v, &path, &p)))
+    if (!err)
+        err = vfs_find(&v, &path, &p);
+    if (!err)
         *entry_out = entry_of(&p.node);
     return err;
 }
@@ -21,8 +24,8 @@ static err_t find(const struct request *r, handle_t directory, const char *text,
 static err_t find_to_use(const struct request *r, handle_t directory, const char *text, bool follow,
                          struct entry **entry_out)
 {
-    const err_t err = find(r, directory, text, follow, entry_out);
-    return err ? err : shared_copy(layer_of(r), *entry_out, false);
+    TRY(find(r, directory, text, follow, entry_out));
+    return shared_copy(layer_of(r), *entry_out, false);
 }
 
 /* ---- creating ---- */
@@ -67,7 +70,9 @@ static err_t set_owners(const struct layer *l, const struct vfs_place *p, const 
 {
     const struct file_attributes values = {.mode = p->node.mode, .user = p->node.user, .group = p->node.group};
     const uint32_t which = owners_to_set(l, p);
-    return which ? entry_change(l, c->entry, which, &values) : E_OK;
+    if (which)
+        return entry_change(l, c->entry, which, &values);
+    return E_OK;
 }
 
 static err_t make_directory(struct layer *l, const struct vfs_place *p)
@@ -89,28 +94,29 @@ static err_t serve_make(struct request *r, const struct directory_make_at_in *in
     struct vfs_path path;
     struct vfs_place p;
     struct creation c;
-    err_t err = vfs_check_make(in);
-    if (err || (err = vfs_path_of(r, in->directory, in->path, false, &path)) ||
-        (err = vfs_create(&v, &path, in->kind, in->mode, &p)))
-        return err;
+    TRY(vfs_check_make(in));
+    TRY(vfs_path_of(r, in->directory, in->path, false, &path));
+    TRY(vfs_create(&v, &path, in->kind, in->mode, &p));
     if (in->kind == FILE_DIRECTORY)
         return make_directory(l, &p);
-    if ((err = begin_creation(l, &p, in->kind, &c)))
-        return err;
+    TRY(begin_creation(l, &p, in->kind, &c));
+    err_t err;
     if (in->kind == FILE_SYMLINK)
         err = names_symlink(l->names, DEADLINE_NEVER, in->target, c.path);
     else
         err = names_mknod(l->names, DEADLINE_NEVER, in->kind, in->mode, c.path, in->endpoint);
-    return end_creation(l, &c, err ? err : set_owners(l, &p, &c));
+    if (!err)
+        err = set_owners(l, &p, &c);
+    return end_creation(l, &c, err);
 }
 
 static err_t link_entry(struct layer *l, struct entry *e, const struct vfs_place *to)
 {
     char stored[STORED_PATH_BYTES];
     struct creation c;
-    err_t err = shared_copy(l, e, false);
-    if (err || (err = stored_copy_up(l, e, false)) || (err = begin_creation(l, to, e->attributes.kind, &c)))
-        return err;
+    TRY(shared_copy(l, e, false));
+    TRY(stored_copy_up(l, e, false));
+    TRY(begin_creation(l, to, e->attributes.kind, &c));
     events_label(l, e);
     stored_path(l, e->stored, stored);
     return end_creation(l, &c, names_link(l->names, DEADLINE_NEVER, stored, c.path));
@@ -122,9 +128,9 @@ static err_t serve_link(struct request *r, const struct directory_link_at_in *in
     const struct vfs v = layer_vfs(l, vfs_ids_of(r));
     struct vfs_path from, to;
     struct vfs_pair pair;
-    err_t err = vfs_path_of(r, in->from_directory, in->from, in->follow, &from);
-    if (err || (err = vfs_path_of(r, in->to_directory, in->to, false, &to)) || (err = vfs_link(&v, &from, &to, &pair)))
-        return err;
+    TRY(vfs_path_of(r, in->from_directory, in->from, in->follow, &from));
+    TRY(vfs_path_of(r, in->to_directory, in->to, false, &to));
+    TRY(vfs_link(&v, &from, &to, &pair));
     return link_entry(l, entry_of(&pair.from.node), &pair.to);
 }
 
@@ -133,11 +139,11 @@ static err_t link_stored(struct layer *l, handle_t file, const struct vfs_place 
 {
     struct file_attributes a;
     struct creation c;
-    err_t err = begin_creation(l, to, FILE_REGULAR, &c);
-    if (err)
-        return err;
-    err = directory_link_file(l->names, DEADLINE_NEVER, c.path, file, l->names);
-    if (!err && !(err = entry_attributes(l, c.entry, &a)))
+    TRY(begin_creation(l, to, FILE_REGULAR, &c));
+    err_t err = directory_link_file(l->names, DEADLINE_NEVER, c.path, file, l->names);
+    if (!err)
+        err = entry_attributes(l, c.entry, &a);
+    if (!err)
         c.entry->attributes.kind = a.kind;
     return end_creation(l, &c, err);
 }
@@ -151,10 +157,11 @@ static err_t serve_link_file(struct request *r, const struct directory_link_file
     const struct vfs_node node = {.kind = e ? e->attributes.kind : FILE_REGULAR};
     struct vfs_path path;
     struct vfs_place to;
-    err_t err = vfs_path_of(r, in->directory, in->path, false, &path);
-    if (err || (err = vfs_link_file(&v, &node, !e || e->parent, 0, &path, &to)))
-        return err;
-    return e ? link_entry(l, e, &to) : link_stored(l, in->file, &to);
+    TRY(vfs_path_of(r, in->directory, in->path, false, &path));
+    TRY(vfs_link_file(&v, &node, !e || e->parent, 0, &path, &to));
+    if (e)
+        return link_entry(l, e, &to);
+    return link_stored(l, in->file, &to);
 }
 
 /* ---- opening ---- */
@@ -177,13 +184,15 @@ static err_t open_existing(struct layer *l, struct entry *e, uint32_t flags, con
     if (is_special && !e->stored)
         return E_NO_DEVICE;
     const bool copies = flags & (OPEN_WRITE | OPEN_TRUNCATE | OPEN_APPEND) && !e->stored;
-    err_t err = copies ? stored_copy_up(l, e, flags & OPEN_TRUNCATE) : E_OK;
-    if (err)
-        return err;
-    if (copies && vfs_ids_take_over(ids, &e->attributes) &&
-        (err = entry_change(l, e, CHANGE_USER, &(struct file_attributes){.user = ids->user}))) {
-        stored_drop_copy(l, e);
-        return err;
+    if (copies)
+        TRY(stored_copy_up(l, e, flags & OPEN_TRUNCATE));
+    err_t err;
+    if (copies && vfs_ids_take_over(ids, &e->attributes)) {
+        err = entry_change(l, e, CHANGE_USER, &(struct file_attributes){.user = ids->user});
+        if (err) {
+            stored_drop_copy(l, e);
+            return err;
+        }
     }
     if (copies)
         events_label(l, e);
@@ -202,15 +211,17 @@ static err_t open_existing(struct layer *l, struct entry *e, uint32_t flags, con
 static err_t open_new(struct layer *l, const struct vfs_place *p, uint32_t flags, struct directory_open_at_out *out)
 {
     struct creation c;
-    err_t err = begin_creation(l, p, FILE_REGULAR, &c);
-    if (err)
-        return err;
-    err = open_stored(l, c.path, flags | OPEN_EXCLUSIVE, p->node.mode, out);
-    if (!err && (err = set_owners(l, p, &c))) {
-        os_handle_close(out->file);
-        out->file = HANDLE_NONE;
+    TRY(begin_creation(l, p, FILE_REGULAR, &c));
+    err_t err = open_stored(l, c.path, flags | OPEN_EXCLUSIVE, p->node.mode, out);
+    if (!err) {
+        err = set_owners(l, p, &c);
+        if (err) {
+            os_handle_close(out->file);
+            out->file = HANDLE_NONE;
+        }
     }
-    if (!(err = end_creation(l, &c, err)))
+    err = end_creation(l, &c, err);
+    if (!err)
         events_of_entry(l, c.entry, IN_OPEN);
     return err;
 }
@@ -238,14 +249,13 @@ static err_t serve_open(struct request *r, const struct directory_open_at_in *in
     const struct vfs v = layer_vfs(l, vfs_ids_of(r));
     struct vfs_path path;
     struct vfs_place p;
-    err_t err = vfs_path_of(r, in->directory, in->path, in->follow, &path);
-    if (err || (err = vfs_open(&v, &path, in->flags, in->mode, &p)))
-        return err;
+    TRY(vfs_path_of(r, in->directory, in->path, in->follow, &path));
+    TRY(vfs_open(&v, &path, in->flags, in->mode, &p));
     out->file_give = true;
     if (in->flags & OPEN_UNNAMED)
         return open_unnamed(l, &p, in->flags, out);
-    if (p.exists && (err = shared_copy(l, entry_of(&p.node), in->flags & OPEN_TRUNCATE)))
-        return err;
+    if (p.exists)
+        TRY(shared_copy(l, entry_of(&p.node), in->flags & OPEN_TRUNCATE));
     if (!p.exists)
         return open_new(l, &p, in->flags, out);
     const uint32_t visit = worker_of(r)->object->is_visit && p.node.kind == FILE_DIRECTORY ? OBJECT_VISIT : 0;
@@ -264,8 +274,10 @@ static err_t serve_reopen(struct request *r, const struct directory_reopen_in *i
         return E_SYMLINK;
     struct entry *e = o->layer == l ? o->entry : NULL;
     object_release(o);
-    if (!e || e->attributes.kind != FILE_REGULAR)
-        return e ? E_NOT_SUPPORTED : E_SYMLINK;
+    if (!e)
+        return E_SYMLINK;
+    if (e->attributes.kind != FILE_REGULAR)
+        return E_NOT_SUPPORTED;
     if (!e->parent && in->flags & (OPEN_WRITE | OPEN_TRUNCATE | OPEN_APPEND))
         return E_READ_ONLY;
     err_t err = vfs_open(&v, &(struct vfs_path){.start = (uintptr_t)e, .text = ""}, in->flags, 0, &p);
@@ -291,8 +303,8 @@ err_t directory_walk(struct request *r, struct vfs_path *path, uint64_t top, str
 err_t directory_handle(struct request *r, uint64_t id, handle_t *handle_out)
 {
     struct entry *e = entry_of(&(struct vfs_node){.id = id});
-    const err_t err = shared_copy(layer_of(r), e, false);
-    return err ? err : object_create(layer_of(r), e, OPEN_NAME_ONLY, handle_out);
+    TRY(shared_copy(layer_of(r), e, false));
+    return object_create(layer_of(r), e, OPEN_NAME_ONLY, handle_out);
 }
 
 static err_t serve_find(struct request *r, const struct special_find_at_in *in, struct special_find_at_out *out)
@@ -300,9 +312,10 @@ static err_t serve_find(struct request *r, const struct special_find_at_in *in, 
     char path[STORED_PATH_BYTES];
     struct layer *l = layer_of(r);
     struct entry *e;
-    err_t err = find(r, in->directory, in->path, in->follow, &e);
-    if (err || (err = e->attributes.kind == FILE_PIPE ? stored_copy_up(l, e, false) : E_NODE_BOUND))
-        return err;
+    TRY(find(r, in->directory, in->path, in->follow, &e));
+    if (e->attributes.kind != FILE_PIPE)
+        return E_NODE_BOUND;
+    TRY(stored_copy_up(l, e, false));
     events_label(l, e);
     stored_path(l, e->stored, path);
     out->proxy_give = true;
@@ -314,9 +327,8 @@ err_t serve_locate(struct request *r, const struct images_locate_in *in, struct 
 {
     struct entry *e;
     char *path = worker_of(r)->scratch;
-    err_t err = find_to_use(r, HANDLE_NONE, in->path, false, &e);
-    if (err || (err = stored_copy_up(layer_of(r), e, false)))
-        return err;
+    TRY(find_to_use(r, HANDLE_NONE, in->path, false, &e));
+    TRY(stored_copy_up(layer_of(r), e, false));
     stored_path(layer_of(r), e->stored, path);
     *out = (struct images_locate_out){path, (uint32_t)strlen(path)};
     return E_OK;
@@ -332,7 +344,10 @@ err_t serve_stored_name(struct request *r, const struct images_name_in *in, stru
     const struct entry *e = number && strcmp(stored, in->stored) == 0 ? l->root : NULL;
     for (uint32_t depth = 0; e && e->stored != number;)
         e = next_entry(e, &depth);
-    if (!e || !(out->path = entry_path(l, e, worker_of(r)->scratch)))
+    if (!e)
+        return E_NO_ENTRY;
+    out->path = entry_path(l, e, worker_of(r)->scratch);
+    if (!out->path)
         return E_NO_ENTRY;
     out->path_length = (uint32_t)strlen(out->path);
     return E_OK;
@@ -346,22 +361,26 @@ static err_t serve_remove(struct request *r, const struct directory_remove_at_in
     const struct vfs v = layer_vfs(layer_of(r), vfs_ids_of(r));
     struct vfs_path path;
     struct vfs_place p;
-    err_t err = vfs_path_of(r, in->directory, in->path, false, &path);
-    if (err)
-        return err;
+    TRY(vfs_path_of(r, in->directory, in->path, false, &path));
     /* An offer must not be in the way of `mv /shoal/tmp/x /tmp`, and BusyBox clears any target with unlink. */
-    err = vfs_remove(&v, &path, in->is_directory, &p);
+    err_t err = vfs_remove(&v, &path, in->is_directory, &p);
     if (err == E_IS_DIRECTORY && !vfs_remove(&v, &path, true, &p) && entry_of(&p.node)->offered)
         err = E_OK;
-    return err ? err : events_remove(layer_of(r), entry_of(&p.node));
+    if (err)
+        return err;
+    return events_remove(layer_of(r), entry_of(&p.node));
 }
 
 /* A volume stays at its path, so files that are written at the new path would end with the layer. */
 static bool holds_volume(const struct entry *e)
 {
-    for (uint32_t depth = 0; (e = next_entry(e, &depth)) && (int32_t)depth > 0;)
+    for (uint32_t depth = 0;;) {
+        e = next_entry(e, &depth);
+        if (!e || (int32_t)depth <= 0)
+            break;
         if (e->mount_point && strcmp(e->name, ".jobs") != 0)
             return true;
+    }
     return false;
 }
 
@@ -373,13 +392,17 @@ static err_t serve_rename(struct request *r, const struct directory_rename_at_in
     struct vfs_path from, to;
     struct vfs_pair pair;
     err_t err = vfs_path_of(r, in->from_directory, in->from, false, &from);
-    if (err || (err = vfs_path_of(r, in->to_directory, in->to, false, &to)) ||
-        (err = vfs_rename(&v, &from, &to, in->flags, &pair)) || pair.is_same)
+    if (!err)
+        err = vfs_path_of(r, in->to_directory, in->to, false, &to);
+    if (!err)
+        err = vfs_rename(&v, &from, &to, in->flags, &pair);
+    if (err || pair.is_same)
         return err;
     struct entry *e = entry_of(&pair.from.node), *other = pair.to.exists ? entry_of(&pair.to.node) : e;
     const bool exchanges = in->flags & RENAME_FLAG_EXCHANGE;
-    if ((err = shared_copy(l, e, false)) || (exchanges && (err = shared_copy(l, other, false))))
-        return err;
+    TRY(shared_copy(l, e, false));
+    if (exchanges)
+        TRY(shared_copy(l, other, false));
     if (holds_volume(e) || holds_volume(other) || shared_is_top(l, e) || shared_is_top(l, other))
         return E_BUSY;
     return events_rename(l, &pair, exchanges);
@@ -394,7 +417,9 @@ static err_t serve_attributes(struct request *r, const struct directory_attribut
     void *attributes = worker_of(r)->scratch;
     *out = (struct directory_attributes_at_out){attributes, sizeof(struct file_attributes)};
     err_t err = find(r, in->directory, in->path, in->follow, &e);
-    if (!err && !(err = entry_attributes(layer_of(r), e, attributes)))
+    if (!err)
+        err = entry_attributes(layer_of(r), e, attributes);
+    if (!err)
         object_show_attributes(worker_of(r)->object, attributes);
     return err;
 }
@@ -403,15 +428,15 @@ static err_t serve_change(struct request *r, const struct directory_change_at_in
                           struct directory_change_at_out *out)
 {
     struct entry *e;
-    err_t err = find_to_use(r, in->directory, in->path, !(in->which & CHANGE_LINK), &e);
-    return err ? err : events_change(layer_of(r), e, in->which, VFS_VALUES_OF(in), vfs_ids_of(r));
+    TRY(find_to_use(r, in->directory, in->path, !(in->which & CHANGE_LINK), &e));
+    return events_change(layer_of(r), e, in->which, VFS_VALUES_OF(in), vfs_ids_of(r));
 }
 
 static err_t serve_xattr(struct request *r, const struct directory_xattr_at_in *in, struct directory_xattr_at_out *out)
 {
     struct entry *e;
-    const err_t err = find(r, in->directory, in->path, in->follow, &e);
-    return err ? err : xattrs_read(r, e, in, out);
+    TRY(find(r, in->directory, in->path, in->follow, &e));
+    return xattrs_read(r, e, in, out);
 }
 
 static err_t serve_readlink(struct request *r, const struct directory_readlink_at_in *in,
@@ -419,9 +444,8 @@ static err_t serve_readlink(struct request *r, const struct directory_readlink_a
 {
     struct entry *e;
     char *target = worker_of(r)->scratch;
-    err_t err = find(r, in->directory, in->path, false, &e);
-    if (err || (err = entry_readlink(layer_of(r), e, target)))
-        return err;
+    TRY(find(r, in->directory, in->path, false, &e));
+    TRY(entry_readlink(layer_of(r), e, target));
     *out = (struct directory_readlink_at_out){target, (uint32_t)strlen(target)};
     return E_OK;
 }
@@ -453,8 +477,8 @@ const struct names_server path_handlers = {VFS_NAMES_HANDLERS, .space = serve_sp
 static err_t serve_watch(struct request *r, const struct inotify_watch_at_in *in, struct inotify_watch_at_out *out)
 {
     struct entry *e;
-    const err_t err = find_to_use(r, in->directory, in->path, in->follow, &e);
-    return err ? err : events_watch(layer_of(r), e, in, &out->watch);
+    TRY(find_to_use(r, in->directory, in->path, in->follow, &e));
+    return events_watch(layer_of(r), e, in, &out->watch);
 }
 
 const struct inotify_server inotify_handlers = {.watch_at = serve_watch};

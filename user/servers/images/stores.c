@@ -33,5 +33,7 @@ err_t stores_prepare(uint32_t user, uint32_t store)
     stores_start_cleaning();
     image_remove_abandoned();
     const int error = image_store_make(store);
-    return error ? content_error(error) : E_OK;
+    if (error)
+        return content_error(error);
+    return E_OK;
 }

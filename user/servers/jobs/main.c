@@ -1,5 +1,6 @@
 /* The job server's first thread: it serves abi/idl/jobs.msg and the output streams of this node's tasks. */
 #include <abi/sampling.h>
+#include <base/try.h>
 #include <jobs/sink.h>
 #include <os/capture.h>
 #include <shoal/net_mounts.h>
@@ -25,9 +26,11 @@ static err_t connect_while_inactive(enum job_intent intent)
     uint8_t value[256];
     uint64_t revision, deadline = os_deadline_ms(TABLES_MS);
     uint32_t bytes;
-    err_t err = intent == JOB_INTENT_QUERY
-                    ? cluster_get(job_server.cluster, deadline, SCHED_HEAD_KEY, &revision, value, sizeof value, &bytes)
-                    : cluster_put(job_server.cluster, deadline, 0, SCHED_HEAD_KEY, "", 0, &revision);
+    err_t err;
+    if (intent == JOB_INTENT_QUERY)
+        err = cluster_get(job_server.cluster, deadline, SCHED_HEAD_KEY, &revision, value, sizeof value, &bytes);
+    else
+        err = cluster_put(job_server.cluster, deadline, 0, SCHED_HEAD_KEY, "", 0, &revision);
     return err == E_NOT_FOUND || err == E_FULL ? err : E_AGAIN;
 }
 
@@ -50,13 +53,17 @@ static err_t handle_connect(struct request *r, const struct jobs_connect_in *in,
 static err_t handle_output(struct request *r, const struct jobs_output_in *in, struct jobs_output_out *out)
 {
     uint32_t classes = classes_of(in->authority);
-    return classes ? released_output(classes, in, out) : E_NO_RIGHT;
+    if (!classes)
+        return E_NO_RIGHT;
+    return released_output(classes, in, out);
 }
 
 static err_t handle_runs(struct request *r, const struct jobs_runs_in *in, struct jobs_runs_out *out)
 {
     uint32_t classes = classes_of(in->authority);
-    return classes ? output_read_runs(classes, in, out) : E_NO_RIGHT;
+    if (!classes)
+        return E_NO_RIGHT;
+    return output_read_runs(classes, in, out);
 }
 
 static void on_notified(struct server *s, uint64_t events)
@@ -113,7 +120,9 @@ static err_t handle_receive(struct request *r, const struct jobs_receive_in *in,
 
 static err_t handle_signal(struct request *r, const struct jobs_signal_in *in, struct jobs_signal_out *out)
 {
-    return in->target > JOB_SIGNAL_CHILDREN ? E_INVALID : runner_signal(classes_of(in->authority), in, &out->tasks);
+    if (in->target > JOB_SIGNAL_CHILDREN)
+        return E_INVALID;
+    return runner_signal(classes_of(in->authority), in, &out->tasks);
 }
 
 static err_t handle_layer(struct request *r, const struct jobs_layer_in *in, struct jobs_layer_out *out)
@@ -125,7 +134,9 @@ static err_t handle_layer(struct request *r, const struct jobs_layer_in *in, str
 
 static err_t handle_exec(struct request *r, const struct jobs_exec_in *in, struct jobs_exec_out *out)
 {
-    return reply_may_reach(r->reply, REACH_WORK, 0) ? runner_exec(classes_of(in->authority), in, out) : E_INTERRUPTED;
+    if (!reply_may_reach(r->reply, REACH_WORK, 0))
+        return E_INTERRUPTED;
+    return runner_exec(classes_of(in->authority), in, out);
 }
 
 static err_t handle_stacks(struct request *r, const struct jobs_stacks_in *in, struct jobs_stacks_out *out)
@@ -149,27 +160,27 @@ static err_t handle_profile(struct request *r, const struct jobs_profile_in *in,
 static err_t handle_ending(struct request *r, const struct jobs_ending_in *in, struct jobs_ending_out *out)
 {
     const uint32_t classes = classes_of(in->authority);
-    return classes ? runner_ending(classes, r, in, out) : E_NO_RIGHT;
+    if (!classes)
+        return E_NO_RIGHT;
+    return runner_ending(classes, r, in, out);
 }
 
 static err_t handle_samples(struct request *r, const struct jobs_samples_in *in, struct jobs_samples_out *out)
 {
-    return classes_of(in->authority) ? runner_samples(in, out) : E_NO_RIGHT;
+    if (!classes_of(in->authority))
+        return E_NO_RIGHT;
+    return runner_samples(in, out);
 }
 
 static err_t offer(void)
 {
     handle_t callable;
-    err_t err = os_create(os_budget(), OBJECT_ENDPOINT, 0, 0, 0, &job_server.endpoint);
-    if (!err)
-        err = os_create(os_budget(), OBJECT_NOTIFICATION, 0, 0, 0, &job_server.runner_events);
-    if (!err)
-        err = os_create(os_budget(), OBJECT_NOTIFICATION, 0, 0, 0, &job_server.scheduler_events);
-    if (!err)
-        err = os_create(os_budget(), OBJECT_NOTIFICATION, 0, 0, 0, &job_server.output_events);
-    if (!err)
-        err = os_handle_dup(job_server.endpoint, CALL_RIGHTS, &callable);
-    return err ? err : cluster_node_offer(job_server.cluster, DEADLINE_NEVER, "jobs", callable);
+    TRY(os_create(os_budget(), OBJECT_ENDPOINT, 0, 0, 0, &job_server.endpoint));
+    TRY(os_create(os_budget(), OBJECT_NOTIFICATION, 0, 0, 0, &job_server.runner_events));
+    TRY(os_create(os_budget(), OBJECT_NOTIFICATION, 0, 0, 0, &job_server.scheduler_events));
+    TRY(os_create(os_budget(), OBJECT_NOTIFICATION, 0, 0, 0, &job_server.output_events));
+    TRY(os_handle_dup(job_server.endpoint, CALL_RIGHTS, &callable));
+    return cluster_node_offer(job_server.cluster, DEADLINE_NEVER, "jobs", callable);
 }
 
 int main(void)
@@ -205,7 +216,9 @@ int main(void)
                             .context = &sink};
     if (!err)
         err = os_server_bind(&server, job_server.output_events);
+    if (!err && (!thread_start(head_thread) || !thread_start(released_thread)))
+        err = E_NO_MEMORY;
     if (!err)
-        err = thread_start(head_thread) && thread_start(released_thread) ? os_serve(&server) : E_NO_MEMORY;
+        err = os_serve(&server);
     server_restart(os_error_text(err));
 }

@@ -4,6 +4,7 @@
  * It acts as a client of the scheduler with each caller's permissions. Rows have that release's states and causes. */
 #include <abi/info.h>
 #include <base/assert.h>
+#include <base/try.h>
 #include <control/submit.h>
 #include <jobs/ending.h>
 #include <jobs/log.h>
@@ -167,16 +168,17 @@ static err_t answer(const struct question *q, struct answer *a)
 {
     struct control c;
     handle_t caller;
-    err_t err = cluster_narrow(job_server.cluster, DEADLINE_NEVER, q->classes, q->prefix, &caller);
-    if (err)
-        return err;
+    TRY(cluster_narrow(job_server.cluster, DEADLINE_NEVER, q->classes, q->prefix, &caller));
     control_open(&c, caller, os_deadline_ms(ANSWER_MS));
+    err_t err;
     if (q->op == CLUSTER_OP_JOB_SUBMIT)
         err = submit(&c, q, a);
     else if (q->op == CLUSTER_OP_JOB_LIST)
         err = list(&c, q, a);
+    else if (q->job)
+        err = control_job_stop(&c, &(struct job_row){.id = q->job});
     else
-        err = q->job ? control_job_stop(&c, &(struct job_row){.id = q->job}) : E_NOT_FOUND;
+        err = E_NOT_FOUND;
     control_close(&c);
     os_handle_close(caller);
     return err;

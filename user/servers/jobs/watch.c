@@ -68,8 +68,12 @@ static void note_registrations(const struct watch *w)
 {
     os_mutex_lock(&changed_lock);
     has_missed_registrations |= !w;
-    for (const struct cluster_change *change = NULL; w && (change = change_after(w, change));)
+    for (const struct cluster_change *change = NULL; w;) {
+        change = change_after(w, change);
+        if (!change)
+            break;
         node_set_add(&changed_registrations, registering_node(change));
+    }
     os_mutex_unlock(&changed_lock);
     os_signal(job_server.scheduler_events, SCHEDULER_REGISTRATIONS);
 }
@@ -143,7 +147,7 @@ static void activate(void)
 static void signal_changes(const struct watch *w)
 {
     bool is_concerned = false;
-    for (const struct cluster_change *change = NULL; (change = change_after(w, change));) {
+    for (const struct cluster_change *change = change_after(w, NULL); change; change = change_after(w, change)) {
         const char *value = (const char *)(change + 1) + change->name_bytes;
         const bool is_head = change->name_bytes == strlen(SCHED_HEAD_KEY); /* the keys of halts are longer */
         if (is_head)

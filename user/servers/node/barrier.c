@@ -53,7 +53,7 @@ static bool await(uint32_t node, err_t (*read_progress)(uint32_t, struct control
 static bool follow_coordinator(uint32_t own_node, uint64_t deadline)
 {
     struct members m = {0};
-    for (const struct cluster_node *n; (n = members_next(&m)) && n->node < own_node;)
+    for (const struct cluster_node *n = members_next(&m); n && n->node < own_node; n = members_next(&m))
         if (n->state == MEMBER_UP && await(n->node, read_coordinator, deadline, pause_us(own_node)))
             return true;
     return false;
@@ -64,7 +64,7 @@ static uint32_t coordinate(uint32_t own_node, uint64_t deadline)
 {
     struct members m = {0};
     uint32_t highest = own_node;
-    for (const struct cluster_node *n; (n = members_next(&m));) {
+    for (const struct cluster_node *n = members_next(&m); n; n = members_next(&m)) {
         if (n->state != MEMBER_UP || n->node == own_node)
             continue;
         (void)await(n->node, read_member, deadline, POLL_US);

@@ -87,15 +87,19 @@ static err_t follow_ntp(uint64_t generation)
     static handle_t net;
     struct reading r = {.uncertainty_ns = NTP_UNCERTAINTY_NS};
     uint32_t server;
-    err_t err = net ? E_OK : os_lookup("net", os_deadline_ms(ANSWER_MS), &net);
+    err_t err = E_OK;
+    if (!net)
+        err = os_lookup("net", os_deadline_ms(ANSWER_MS), &net);
     if (!err)
         err = net_time(net, os_deadline_ms(ANSWER_MS), &r.time_ns, &r.at_ns, &server);
     if (err == E_GONE) {
         os_handle_close(net);
         net = HANDLE_NONE;
     }
-    if (err || shoal_now_ns() - r.at_ns > NTP_VALID_NS)
-        return err ? err : E_AGAIN;
+    if (err)
+        return err;
+    if (shoal_now_ns() - r.at_ns > NTP_VALID_NS)
+        return E_AGAIN;
     os_mutex_lock(&own.lock);
     if (own.source != CLOCK_SOURCE_NTP || r.at_ns != own.read_ns)
         follow(&r, CLOCK_SOURCE_NTP, server, generation);
@@ -121,7 +125,8 @@ static void report_silence(bool silent)
 static void schedule(bool succeeded)
 {
     own.retry_ns = succeeded ? 0 : own.retry_ns + own.retry_ns / 4 + SECOND_NS / 20;
-    own.retry_ns = own.retry_ns < RETRY_MAX_NS ? own.retry_ns : RETRY_MAX_NS;
+    if (own.retry_ns >= RETRY_MAX_NS)
+        own.retry_ns = RETRY_MAX_NS;
     own.due_ns = shoal_now_ns() + (succeeded ? own.steer.interval_s * SECOND_NS : own.retry_ns);
 }
 
@@ -201,7 +206,8 @@ static bool synchronize(void)
         own.retry_ns = 0;
     }
     seen_generation = generation;
-    seen_leader = leader ? leader : seen_leader;
+    if (leader)
+        seen_leader = leader;
     if (status.role != ROLE_LEADER)
         own.leading_since_ns = 0;
     if (ntp == E_OK || !leader)
@@ -247,7 +253,7 @@ static bool is_bound_to_ntp(void)
     if (own.source == CLOCK_SOURCE_NTP && shoal_now_ns() - own.read_ns <= NTP_VALID_NS)
         return true;
     const uint32_t own_node = status_read().node;
-    for (const struct cluster_node *n; (n = members_next(&m));)
+    for (const struct cluster_node *n = members_next(&m); n; n = members_next(&m))
         if (n->state == MEMBER_UP && n->node != own_node && !control_clock_read(shoal_cluster(), n->node, 1, &c) &&
             c.source == CLOCK_SOURCE_NTP)
             return true;
@@ -268,10 +274,13 @@ err_t clock_handle_set(struct request *r, const struct node_set_time_in *in, str
     if (is_bound_to_ntp())
         return E_BUSY;
     err_t err = shoal_cluster_status(shoal_cluster(), DEADLINE_NEVER, &status);
-    if (!err && status.role)
-        err = can_commit(&status) ? shoal_put(shoal_cluster(), os_deadline_ms(ANSWER_MS), CLOCK_KEY, format,
-                                              sizeof format, SHOAL_ANY_REVISION, &generation)
-                                  : E_NOT_DELIVERED;
+    if (!err && status.role) {
+        if (can_commit(&status))
+            err = shoal_put(shoal_cluster(), os_deadline_ms(ANSWER_MS), CLOCK_KEY, format, sizeof format,
+                            SHOAL_ANY_REVISION, &generation);
+        else
+            err = E_NOT_DELIVERED;
+    }
     if (err)
         return err;
     os_mutex_lock(&own.lock);

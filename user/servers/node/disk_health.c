@@ -39,7 +39,8 @@ static void read_disks(void)
         os_mutex_lock(&known.lock);
         if (!err) {
             known.rows[index] = row;
-            known.count += index == known.count;
+            if (index == known.count)
+                known.count++;
         } else if (err == E_NOT_FOUND) {
             known.count = index;
         }

@@ -23,7 +23,10 @@ static void drop_replaced(void)
 {
     bool has_earlier_boot = false;
     uint32_t count = 1;
-    for (struct kept **link = &newest->older, *k; (k = *link);) {
+    for (struct kept **link = &newest->older, *k;;) {
+        k = *link;
+        if (!k)
+            break;
         bool stays = count < KEPT_MAX;
         if (k->node == newest->node) {
             stays &= k->boot != newest->boot && !k->stored && !has_earlier_boot;
@@ -82,7 +85,8 @@ static bool copy_next(uint64_t after, struct kept *out)
     const struct kept *found = NULL;
     os_mutex_lock(&lock);
     for (const struct kept *k = newest; k && k->arrival > after; k = k->older)
-        found = k->stored ? found : k;
+        if (!k->stored)
+            found = k;
     if (found)
         *out = *found;
     os_mutex_unlock(&lock);

@@ -11,23 +11,27 @@ enum { TEXT_BYTES = 300, WORDS_MAX = TEXT_BYTES / 2 };
 
 static bool has_label(const char *list, const char *name, size_t length)
 {
-    for (; *(list += strspn(list, ", \t")); list += strcspn(list, ", \t"))
+    for (;; list += strcspn(list, ", \t")) {
+        list += strspn(list, ", \t");
+        if (!*list)
+            break;
         if (strncmp(list, name, length) == 0 && list[length] == '=')
             return true;
+    }
     return false;
 }
 
 /* Splits both lists in place. Removals come first, since the labels have a size limit. */
 static void list_changes(char *before, char *wanted, char **changes)
 {
-    for (char *word; (word = strsep(&before, ", \t"));) {
+    for (char *word = strsep(&before, ", \t"); word; word = strsep(&before, ", \t")) {
         char *equals = strchr(word, '=');
         if (equals && equals[1] && !has_label(wanted, word, (size_t)(equals - word))) {
             strcpy(equals, "-");
             *changes++ = word;
         }
     }
-    for (char *word; (word = strsep(&wanted, ", \t"));)
+    for (char *word = strsep(&wanted, ", \t"); word; word = strsep(&wanted, ", \t"))
         if (word[0])
             *changes++ = word;
     *changes = NULL;

@@ -47,8 +47,10 @@ void log_review_holders(const struct cluster_status *status)
     uint32_t count = 0;
     memset(next, 0, sizeof next);
     struct members m = {.position = status->node + 1};
-    for (const struct cluster_node *n;
-         status->node && count < HOLDERS && (n = members_next_around(&m, status->node));) {
+    while (status->node && count < HOLDERS) {
+        const struct cluster_node *n = members_next_around(&m, status->node);
+        if (!n)
+            break;
         if (n->state == MEMBER_UP) {
             next[count].node = n->node;
             next[count++].boot = n->boot_id[0];

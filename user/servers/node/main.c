@@ -1,6 +1,7 @@
 /* The node server's first thread. */
 #include "server.h"
 
+#include <base/try.h>
 #include <os/thread.h>
 #include <pthread.h>
 
@@ -47,9 +48,11 @@ static void thread_start(void (*entry)(void))
 static err_t offer(handle_t endpoint, const char *name, uint64_t badge)
 {
     handle_t callable;
-    err_t err = badge ? os_handle_mint(endpoint, badge, CALL_RIGHTS, &callable)
-                      : os_handle_dup(endpoint, CALL_RIGHTS, &callable);
-    return err ? err : cluster_node_offer(shoal_cluster(), DEADLINE_NEVER, name, callable);
+    if (badge)
+        TRY(os_handle_mint(endpoint, badge, CALL_RIGHTS, &callable));
+    else
+        TRY(os_handle_dup(endpoint, CALL_RIGHTS, &callable));
+    return cluster_node_offer(shoal_cluster(), DEADLINE_NEVER, name, callable);
 }
 
 int main(void)

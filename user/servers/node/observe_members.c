@@ -173,7 +173,7 @@ void observe_members(const struct cluster_status *status)
     if (control_versions_read(shoal_cluster(), &versions) || !member_read(status->node, &self))
         return;
     compare_cluster(status, self.name, versions.level, told_part(0, status->term));
-    for (const struct cluster_node *n; (n = members_next(&m));) {
+    for (const struct cluster_node *n = members_next(&m); n; n = members_next(&m)) {
         const struct cluster_version *version = control_versions_find(&versions, n->node);
         const uint32_t index = n->node - 1;
         if (version)

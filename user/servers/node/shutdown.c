@@ -103,7 +103,8 @@ static uint32_t signal_programs(handle_t processes, uint32_t number, bool shells
                 continue;
             if (number)
                 (void)process_signal(processes, os_deadline_ms(ANSWER_MS), pid_of_process(row->id), number, 0);
-            running += shells_count || !is_named(row, "sh");
+            if (shells_count || !is_named(row, "sh"))
+                running++;
         }
     return running;
 }
@@ -154,10 +155,14 @@ static void hand_over(uint32_t own_node)
     const uint64_t deadline = os_deadline_ms(2 * ANSWER_MS);
     uint32_t refused = 1;
     struct members m = {0};
-    for (const struct cluster_node *n; refused && (n = members_next(&m));)
+    while (refused) {
+        const struct cluster_node *n = members_next(&m);
+        if (!n)
+            break;
         if (n->voter && n->state == MEMBER_UP && n->node != own_node &&
             cluster_members(shoal_cluster(), deadline, CLUSTER_MEMBERS_TRANSFER, n->node, &refused, words))
             return;
+    }
 }
 
 void shutdown_thread(void)

@@ -35,13 +35,14 @@ struct survey clock_survey(const struct control_clock *own, uint32_t own_node, u
     struct members m = {.position = first};
     uint32_t count = 1, asked = 1;
     const struct cluster_node *n;
-    while ((n = members_next_around(&m, first))) {
+    for (n = members_next_around(&m, first); n; n = members_next_around(&m, first)) {
         if (asked >= SAMPLE_MAX && s.best.source != CLOCK_SOURCE_HARDWARE && s.best.generation >= generation)
             break;
         if (n->node == own_node || n->state == MEMBER_REMOVED)
             continue;
         const bool is_sampled = count < SAMPLE_MAX;
-        asked += n->state == MEMBER_UP;
+        if (n->state == MEMBER_UP)
+            asked++;
         if (n->state != MEMBER_UP || !read_clock(n->node, is_sampled ? NULL : &s.best, &clock)) {
             s.lacks_members = true;
             continue;

@@ -70,7 +70,8 @@ static void renew(const char *setting)
     const int fd = open_socket(setting);
     if (fd >= 0 && server.socket >= 0)
         close(server.socket);
-    server.socket = fd >= 0 ? fd : server.socket;
+    if (fd >= 0)
+        server.socket = fd;
     server.renew_ns = shoal_now_ns() + (server.socket >= 0 ? RESOLVE_NS : RETRY_NS << server.failures);
 }
 

@@ -42,7 +42,8 @@ static bool is_in_small_tree(const struct child *caller)
     {
         const bool is_its_zombie =
             other->state == CHILD_ENDED && other->parent == caller->pid; /* in no tree any more */
-        count += is_its_zombie || child_is_within(other, c);
+        if (is_its_zombie || child_is_within(other, c))
+            count++;
         if (count == SMALL_TREE)
             return false;
     }
@@ -66,13 +67,15 @@ void child_set_user(struct child *c, uint32_t user, bool is_beyond_share)
 {
     if (c->user != OWNER_ADMIN) {
         holding_of(c->user)->all--;
-        holding_of(c->user)->beyond_share -= c->is_beyond_share;
+        if (c->is_beyond_share)
+            holding_of(c->user)->beyond_share--;
     }
     c->user = user;
     c->is_beyond_share = is_beyond_share;
     if (user != OWNER_ADMIN) {
         holding_of(user)->all++;
-        holding_of(user)->beyond_share += is_beyond_share;
+        if (is_beyond_share)
+            holding_of(user)->beyond_share++;
     }
 }
 

@@ -3,6 +3,7 @@
 
 #include <abi/saved.h>
 #include <abi/share.h>
+#include <base/try.h>
 #include <os/capture.h>
 #include <os/watch.h>
 #include <string.h>
@@ -157,14 +158,18 @@ static err_t serve_save(struct request *r, const struct capture_save_in *in, str
         return err;
     if (in->what == SAVED_MEMBER)
         return save_member(first, in->index, out);
-    return in->what == SAVED_PROCESS_HANDLE ? save_handle(first, in->subject, out) : E_BAD_MESSAGE;
+    if (in->what != SAVED_PROCESS_HANDLE)
+        return E_BAD_MESSAGE;
+    return save_handle(first, in->subject, out);
 }
 
 /* ---- loading ---- */
 
 static err_t load_task(struct child *first, struct capture_load_out *out)
 {
-    const err_t err = first->state != CHILD_PREPARING || first->budget ? E_BUSY : child_make_budget(first);
+    err_t err = E_BUSY;
+    if (first->state == CHILD_PREPARING && !first->budget)
+        err = child_make_budget(first);
     first->home = first->serial;
     out->made = first->budget;
     return err;
@@ -230,7 +235,9 @@ static err_t load_member(struct child *first, const struct saved_member *m, stru
     }
     if (c->tree)
         c->tree->members++;
-    const err_t err = c->tree && !c->budget ? child_make_budget(c) : E_OK;
+    err_t err = E_OK;
+    if (c->tree && !c->budget)
+        err = child_make_budget(c);
     *out = (struct capture_load_out){.number = c->serial, .made = c->budget};
     return err;
 }
@@ -246,15 +253,17 @@ static err_t load_handle(const struct child *first, const struct saved_process_h
         return reference_mint(c, &out->made);
     if ((saved->member && !c) || (first->user != OWNER_ADMIN && !controls && badge_user(kind) != first->user))
         return E_ACCESS;
-    return c ? child_mint(c, kind, &out->made) : os_handle_mint(server_state.endpoint, kind, CALLER_RIGHTS, &out->made);
+    if (c)
+        return child_mint(c, kind, &out->made);
+    return os_handle_mint(server_state.endpoint, kind, CALLER_RIGHTS, &out->made);
 }
 
 static err_t serve_load(struct request *r, const struct capture_load_in *in, struct capture_load_out *out)
 {
     struct child *first;
-    const err_t err = first_of(r, in->authority, &first);
-    if (err || in->what == SAVED_TASK)
-        return err ? err : load_task(first, out);
+    TRY(first_of(r, in->authority, &first));
+    if (in->what == SAVED_TASK)
+        return load_task(first, out);
     if (in->what == SAVED_DEPARTURE) {
         first->departing = true;
         return E_OK;

@@ -118,5 +118,7 @@ err_t lasting_kept(struct request *r, const struct supervisor_kept_in *in, struc
 
 err_t lasting_forget(struct request *r, const struct supervisor_forget_in *in, struct supervisor_forget_out *out)
 {
-    return owner_of(r) ? forget(owner_of(r), in->key) : E_ACCESS;
+    if (!owner_of(r))
+        return E_ACCESS;
+    return forget(owner_of(r), in->key);
 }

@@ -299,7 +299,8 @@ static bool survey(void)
         } else if (is_offered(disk) && disk->file) {
             const struct scsi_device *device = scsi_device_of(disk->gendisk);
             live++;
-            offline += device && device->sdev_state == SDEV_OFFLINE;
+            if (device && device->sdev_state == SDEV_OFFLINE)
+                offline++;
         }
     }
     all_offline = live > 0 && offline == live;

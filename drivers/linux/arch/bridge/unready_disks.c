@@ -57,7 +57,8 @@ static void ask_again(struct work_struct *work)
     }
     if (disk->device->sdev_state == SDEV_RUNNING && is_worth_a_rescan(disk->device)) {
         scsi_rescan_device(disk->device);
-        disk->doublings += disk->doublings < DOUBLINGS_MAX;
+        if (disk->doublings < DOUBLINGS_MAX)
+            disk->doublings++;
     }
     queue_delayed_work(system_unbound_wq, &disk->work, PAUSE_S * HZ << disk->doublings);
 }

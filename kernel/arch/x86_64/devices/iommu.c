@@ -142,7 +142,8 @@ void iommu_init(void)
         struct device *d = device_get(i);
         if (d->domain && !d->domain->unit->levels)
             d->domain = NULL;
-        confined += d->domain && !bypasses(d);
+        if (d->domain && !bypasses(d))
+            confined++;
     }
     all_confined = confined == device_count();
     klog_at(sound ? LOG_SEVERITY_INFO : LOG_SEVERITY_ERROR, "iommu: VT-d confines %u of %u PCI functions%s", confined,

@@ -67,7 +67,8 @@ handle_t handle_add(struct reference r)
     *slot = (struct slot){.reference = r, .handle = (slot->handle + GENERATION) | first_free};
     r.object->refs++;
     r.object->handles++;
-    r.object->receivers += (r.rights & RIGHT_RECV) != 0;
+    if (r.rights & RIGHT_RECV)
+        r.object->receivers++;
     if (r.gate)
         r.gate->refs++;
     open_count++;
@@ -104,7 +105,9 @@ err_t os_create(handle_t budget, enum object_type type, uint64_t a, uint64_t b, 
 
 static err_t derive(handle_t h, enum object_type type, uint32_t needed, uint32_t kept, struct reference *out)
 {
-    const err_t err = kept & ~(uint32_t)RIGHTS_ALL ? E_INVALID : handle_check(h, type, needed);
+    err_t err = E_INVALID;
+    if (!(kept & ~(uint32_t)RIGHTS_ALL))
+        err = handle_check(h, type, needed);
     if (err)
         return err;
     *out = *reference_of(h);

@@ -73,10 +73,16 @@ err_t os_signal(handle_t notification, uint64_t bits)
 
 err_t os_wait(handle_t notification, uint64_t mask, uint64_t deadline, uint64_t *bits_out)
 {
-    err_t err = mask ? handle_check(notification, OBJECT_NOTIFICATION, RIGHT_WAIT) : E_INVALID;
+    err_t err = E_INVALID;
+    if (mask)
+        err = handle_check(notification, OBJECT_NOTIFICATION, RIGHT_WAIT);
     *bits_out = 0;
-    while (!err && !(*bits_out = take_bits(object_of(notification), mask)))
+    while (!err) {
+        *bits_out = take_bits(object_of(notification), mask);
+        if (*bits_out)
+            break;
         err = await_change(object_of(notification), object_of(notification), deadline);
+    }
     return err;
 }
 
@@ -319,7 +325,10 @@ err_t os_reply(handle_t reply, const struct message *m)
     if (err)
         return err;
     struct ipc_call *call = object_of(reply)->call;
-    err = call ? check_message(m->tag, os_ipc_buffer()) : E_GONE;
+    if (call)
+        err = check_message(m->tag, os_ipc_buffer());
+    else
+        err = E_GONE;
     if (!err) {
         call->message = *m;
         if (call->buffer)

@@ -47,7 +47,9 @@ uint64_t os_deadline_ms(uint64_t ms)
 err_t os_memory_create(uint64_t bytes, uint32_t flags, struct os_memory *memory_out)
 {
     handle_t h;
-    const err_t err = bytes ? os_create(os_budget(), OBJECT_MEMORY, bytes, flags, 0, &h) : E_RANGE;
+    err_t err = E_RANGE;
+    if (bytes)
+        err = os_create(os_budget(), OBJECT_MEMORY, bytes, flags, 0, &h);
     if (!err)
         *memory_out = (struct os_memory){.handle = h, .at = memory_at(h), .bytes = memory_bytes(h)};
     return err;

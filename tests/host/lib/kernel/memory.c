@@ -22,7 +22,8 @@ void memory_resize(struct object *o, uint64_t bytes)
 {
     const uint64_t pages = (bytes + PAGE_BYTES - 1) / PAGE_BYTES;
     for (uint64_t page = pages; page < o->bytes / PAGE_BYTES; page++)
-        free_pages += o->pages[page] >= CLEAN;
+        if (o->pages[page] >= CLEAN)
+            free_pages++;
     o->pages = resized(o->pages, o->bytes / PAGE_BYTES, pages);
     o->memory = resized(o->memory, o->bytes, pages * PAGE_BYTES);
     o->bytes = pages * PAGE_BYTES;
@@ -69,8 +70,11 @@ err_t os_memory_rw(handle_t h, uint64_t offset, void *buffer, uint64_t bytes, en
 {
     struct object *o = object_of(h);
     const uint32_t right = direction == IPC_LEND_IN ? RIGHT_READ : RIGHT_WRITE;
-    err_t err =
-        o->type == OBJECT_REPLY ? reply_lent(o, direction, bytes, &offset, &o) : handle_check(h, OBJECT_MEMORY, right);
+    err_t err;
+    if (o->type == OBJECT_REPLY)
+        err = reply_lent(o, direction, bytes, &offset, &o);
+    else
+        err = handle_check(h, OBJECT_MEMORY, right);
     *done_out = 0;
     if (err || !bytes)
         return err;
@@ -78,10 +82,13 @@ err_t os_memory_rw(handle_t h, uint64_t offset, void *buffer, uint64_t bytes, en
     for (uint64_t page = offset / PAGE_BYTES; o->is_cache && page * PAGE_BYTES < offset + bytes; page++)
         if (o->pages[page] == HOLE)
             return E_NOT_FOUND;
-    if (direction == IPC_LEND_IN)
+    if (direction == IPC_LEND_IN) {
         memcpy(buffer, o->memory + offset, bytes);
-    else if (!(err = fill_holes(o, offset, bytes)))
-        memcpy(o->memory + offset, buffer, bytes);
+    } else {
+        err = fill_holes(o, offset, bytes);
+        if (!err)
+            memcpy(o->memory + offset, buffer, bytes);
+    }
     *done_out = err ? 0 : bytes;
     return err;
 }

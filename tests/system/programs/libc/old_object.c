@@ -11,7 +11,7 @@ int main(void)
     const time_t summer = 1720000000;
     char text[40] = "";
     int changed = 0;
-    for (int byte; (byte = getc_unlocked(stdin)) != EOF;)
+    for (int byte = getc_unlocked(stdin); byte != EOF; byte = getc_unlocked(stdin))
         putc_unlocked(byte, stdout);
     localtime_r(&summer, &guarded.time);
     changed |= mktime(&guarded.time) != summer;

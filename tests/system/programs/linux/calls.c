@@ -45,7 +45,8 @@ char *own_path;
 
 void check(bool good, const char *text, const char *file, int line)
 {
-    failures += !good;
+    if (!good)
+        failures++;
     if (!good)
         fprintf(stderr, "%s:%d: failed: %s (errno: %s)\n", file, line, text, strerror(errno));
 }
@@ -398,7 +399,8 @@ static void spawning(void)
     pid_t child;
     CHECK(posix_spawn(&child, "/no/such/program", NULL, NULL, arguments, environ) == ENOENT);
     CHECK(posix_spawn(&child, "/proc/self/exe", NULL, NULL, arguments, environ) == 0 && status_of(child) == 7 << 8);
-    if ((child = vfork()) == 0) {
+    child = vfork();
+    if (child == 0) {
         execv("/", arguments);
         error = errno;
         _exit(1);
@@ -423,12 +425,14 @@ static void borrowed_memory(void)
     int ends[2];
     pid_t child = vfork();
     if (child == 0) {
-        if ((child = syscall(SYS_fork)) == 0)
+        child = syscall(SYS_fork);
+        if (child == 0)
             _exit(!is_filled(lent));
         _exit(status_of(child) != 0);
     }
     CHECK(status_of(child) == 0 && pipe(ends) == 0);
-    if ((child = fork()) == 0) {
+    child = fork();
+    if (child == 0) {
         const pid_t parent = getpid();
         if (vfork() == 0) {
             for (kill(parent, SIGKILL); getppid() == parent;)
@@ -484,8 +488,13 @@ static int count_entries(const char *path, const char *prefix)
 {
     DIR *directory = opendir(path);
     int found = 0;
-    for (struct dirent *entry; directory && (entry = readdir(directory));)
-        found += !strncmp(entry->d_name, prefix, strlen(prefix)) && strchr("0123456789", entry->d_name[strlen(prefix)]);
+    while (directory) {
+        struct dirent *entry = readdir(directory);
+        if (!entry)
+            break;
+        if (!strncmp(entry->d_name, prefix, strlen(prefix)) && strchr("0123456789", entry->d_name[strlen(prefix)]))
+            found++;
+    }
     CHECK(directory && closedir(directory) == 0);
     return found;
 }
@@ -518,10 +527,14 @@ static void closing_listed_descriptors(void)
     long bytes;
     for (int fd = 50; fd < 70; fd++)
         CHECK(dup2(directory, fd) == fd);
-    while ((bytes = syscall(SYS_getdents64, directory, buffer, sizeof buffer)) > 0)
+    for (;;) {
+        bytes = syscall(SYS_getdents64, directory, buffer, sizeof buffer);
+        if (bytes <= 0)
+            break;
         for (char *at = buffer; at < buffer + bytes; at += ((struct dirent *)at)->d_reclen)
             if (atoi(((struct dirent *)at)->d_name) >= 50)
                 close(atoi(((struct dirent *)at)->d_name));
+    }
     CHECK(bytes == 0);
     for (int fd = 50; fd < 70; fd++)
         FAILS(fcntl(fd, F_GETFD), EBADF);
@@ -563,7 +576,8 @@ static void listing_shared_memory(void)
     const int id = shmget(IPC_PRIVATE, 12345, 0600), last = shmctl(0, SHM_INFO, (struct shmid_ds *)&all);
     int found = 0;
     for (int index = 0; index <= last; index++)
-        found += shmctl(index, SHM_STAT, &one) == id && one.shm_segsz == 12345;
+        if (shmctl(index, SHM_STAT, &one) == id && one.shm_segsz == 12345)
+            found++;
     CHECK(shmctl(id, IPC_RMID, NULL) == 0 && found == 1 && all.shm_tot >= 4);
 }
 
@@ -574,8 +588,10 @@ static void inode_numbers(void)
     int entries = 0;
     CHECK(mkdtemp(name) && chdir(name) == 0 && close(creat("file", 0600)) == 0 && symlink("file", "link") == 0);
     DIR *directory = opendir(".");
-    for (struct dirent *entry; (entry = readdir(directory)); entries++)
+    for (struct dirent *entry = readdir(directory); entry; entry = readdir(directory)) {
         CHECK(lstat(entry->d_name, &status) == 0 && status.st_ino == entry->d_ino);
+        entries++;
+    }
     CHECK(entries == 4 && unlink("file") == 0 && unlink("link") == 0 && rmdir(name) == 0);
 }
 
@@ -693,7 +709,8 @@ static void run_selected(const struct test *test, char **argv)
         if (status)
             fprintf(stderr, "%s: status %#x\n", test->name, status);
         run++;
-        failed += status != 0;
+        if (status != 0)
+            failed++;
     }
 }
 
@@ -717,8 +734,11 @@ int main(int argc, char **argv)
         return sched_getaffinity(0, sizeof cpus, &cpus) ? 0 : CPU_COUNT(&cpus);
     if (argc > 1 && strcmp(argv[1], "--count") == 0)
         return strlen(argv[argc - 1]) == strlen(argv[2]) ? argc / 100 : 0;
-    if (argc > 2 && strcmp(argv[1], "--hold") == 0)
-        return strcmp(argv[2], "root") == 0 ? hold_root(argv[3]) : hold_objects(argv[2], argv[3]);
+    if (argc > 2 && strcmp(argv[1], "--hold") == 0) {
+        if (strcmp(argv[2], "root") == 0)
+            return hold_root(argv[3]);
+        return hold_objects(argv[2], argv[3]);
+    }
     if (argc > 2 && strcmp(argv[1], "--await") == 0) {
         await_file(argv[2], -1);
         return failures;

@@ -113,8 +113,11 @@ static int open_with(int directory, const char *path, uint64_t flags, uint64_t r
 {
     const struct open_how how = {flags, flags & O_CREAT ? 0600 : 0, resolve};
     long fd;
-    while ((fd = syscall(SYS_openat2, directory, path, &how, sizeof how)) < 0 && errno == EAGAIN)
-        continue;
+    for (;;) {
+        fd = syscall(SYS_openat2, directory, path, &how, sizeof how);
+        if (fd >= 0 || errno != EAGAIN)
+            break;
+    }
     return (int)fd;
 }
 
@@ -426,9 +429,13 @@ static long listed_size(const char *path, int wanted)
 {
     long size;
     int id, mode;
-    for (const char *line = text_of(path); (line = strchr(line, '\n')); line++)
+    for (const char *line = text_of(path);; line++) {
+        line = strchr(line, '\n');
+        if (!line)
+            break;
         if (sscanf(line, "%*d %d %o %ld", &id, &mode, &size) == 3 && id == wanted && mode == 0640)
             return size;
+    }
     return -1;
 }
 
@@ -597,7 +604,8 @@ static void busy_packet_pipe(void)
     const pid_t writer = fork();
     int good = 0;
     for (int i = 0; i < ROUNDS; i++)
-        good += (writer ? read(p[0], block, sizeof block) : write(p[1], block, PAGE - i)) == PAGE - i;
+        if ((writer ? read(p[0], block, sizeof block) : write(p[1], block, PAGE - i)) == PAGE - i)
+            good++;
     if (writer == 0)
         _exit(good != ROUNDS);
     CHECK(good == ROUNDS && status_of(writer) == 0);

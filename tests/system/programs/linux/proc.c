@@ -38,8 +38,12 @@ static const char *text_at(int directory, const char *path)
     static char text[1 << 16];
     size_t used = 0;
     const int fd = openat(directory, path, O_RDONLY);
-    for (ssize_t bytes; (bytes = read(fd, text + used, sizeof text - 1 - used)) > 0;)
+    for (;;) {
+        const ssize_t bytes = read(fd, text + used, sizeof text - 1 - used);
+        if (bytes <= 0)
+            break;
         used += (size_t)bytes;
+    }
     text[used] = 0;
     close(fd);
     return text;
@@ -203,7 +207,8 @@ static int count_lines_with(const char *path, const char *text)
     char line[512];
     int count = 0;
     for (FILE *file = fopen(path, "r"); file && fgets(line, sizeof line, file);)
-        count += strstr(line, text) != NULL;
+        if (strstr(line, text) != NULL)
+            count++;
     return count;
 }
 

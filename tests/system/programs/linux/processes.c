@@ -59,8 +59,12 @@ static int count_listed(const char *path, pid_t wanted)
 {
     DIR *directory = opendir(path);
     int found = 0;
-    for (struct dirent *entry; directory && (entry = readdir(directory));)
+    while (directory) {
+        struct dirent *entry = readdir(directory);
+        if (!entry)
+            break;
         found += wanted ? atoi(entry->d_name) == wanted : atoi(entry->d_name) > 0;
+    }
     CHECK(directory && closedir(directory) == 0);
     return found;
 }
@@ -150,13 +154,13 @@ static void usage(void)
 static void subreapers(void)
 {
     int value = -1, status, ends[2];
-    pid_t orphan;
     CHECK(prctl(PR_SET_CHILD_SUBREAPER, 1) == 0 && prctl(PR_GET_CHILD_SUBREAPER, &value) == 0 && value == 1);
     CHECK(pipe(ends) == 0);
     const pid_t child = fork();
     if (child == 0) {
         CHECK(prctl(PR_GET_CHILD_SUBREAPER, &value) == 0 && value == 0);
-        if ((orphan = fork()) == 0) {
+        const pid_t orphan = fork();
+        if (orphan == 0) {
             CHECK(prctl(PR_SET_PDEATHSIG, SIGUSR1) == 0 && prctl(PR_GET_PDEATHSIG, &value) == 0 && value == SIGUSR1);
             if (failures || write(ends[1], "x", 1) != 1)
                 _exit(1);

@@ -131,7 +131,8 @@ static uint32_t read_journals(uint64_t next)
         if (!j->is_of_0_3)
             plan_read(j);
         const uint32_t begun = j->is_of_0_3 ? released_read(j) : 0;
-        attempt = j == journals ? begun : attempt;
+        if (j == journals)
+            attempt = begun;
     }
     return attempt;
 }

@@ -88,7 +88,10 @@ static uint64_t make_parents(char *whole)
     if (strlen(last) == length && memcmp(last, whole, length) == 0)
         return last_inode;
     struct file_attributes a = {.inode = folder_inode};
-    for (char *slash = whole + strlen(folder); a.inode && (slash = strchr(slash + 1, '/'));) {
+    for (char *slash = whole + strlen(folder); a.inode;) {
+        slash = strchr(slash + 1, '/');
+        if (!slash)
+            break;
         *slash = 0;
         const err_t err = names_mkdir(DATA_CALL, 0755, whole);
         must(err == E_EXISTS ? E_OK : err, "create a directory in " UNDONE_ROOT);

@@ -210,7 +210,8 @@ void plan_read(const struct journal_file *journal)
             fail(MOVER_FAILED, "a later release has written its journal");
         if (!change_record_is_valid(r))
             GIVE_UP("its journal is damaged");
-        is_abandoned = at ? is_abandoned : r->kind != CHANGE_BEGUN;
+        if (!at)
+            is_abandoned = r->kind != CHANGE_BEGUN;
         if (!is_abandoned || r->kind == CHANGE_ABANDONED)
             read_record(journal, r, at);
     }

@@ -207,7 +207,10 @@ static void check_name(const char *name)
 /* Notes the directories above a new file. */
 static void note_parents(const struct file *f, struct map *parents)
 {
-    for (const char *slash = f->path; (slash = strchr(slash + 1, '/'));) {
+    for (const char *slash = f->path;;) {
+        slash = strchr(slash + 1, '/');
+        if (!slash)
+            break;
         const size_t length = (size_t)(slash - f->path);
         map_set(parents, crc32c(0, f->path, length), length, (uint64_t)(f - files) + 1);
     }

@@ -58,7 +58,8 @@ static void note_mapping(const struct object *o, const struct data_file *file)
     struct mapping *m = mapping_of(file->memory);
     if (m && !data_file_may_store(file))
         return;
-    m = m ? m : APPEND(mappings, mapping_count);
+    if (!m)
+        m = APPEND(mappings, mapping_count);
     *m = (struct mapping){file->memory, file->mapped_low, file->mapped_high, o->copy, file->has_stores};
 }
 
@@ -66,9 +67,12 @@ static void save_locks(const struct object *o)
 {
     struct saved_lock lock;
     err_t err;
-    for (uint64_t n = 0;
-         !(err = recovery_save_lock(o->copy, DEADLINE_NEVER, n, mover.authority, &lock, sizeof lock, NULL)); n++)
+    for (uint64_t n = 0;; n++) {
+        err = recovery_save_lock(o->copy, DEADLINE_NEVER, n, mover.authority, &lock, sizeof lock, NULL);
+        if (err)
+            break;
         IMAGE_ADD(RECORD_LOCK, o->id, &lock);
+    }
     must(err == E_NOT_FOUND ? E_OK : err, "read its locks");
 }
 

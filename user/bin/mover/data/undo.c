@@ -70,7 +70,8 @@ static void keep_contents(const struct claimed *file, handle_t handle, const str
     EACH_PIECE (p, file) {
         if (p->offset >= end)
             continue;
-        copy = copy ? copy : kept_create(now, ".overwritten");
+        if (!copy)
+            copy = kept_create(now, ".overwritten");
         kept_copy(handle, p->offset, p->offset + p->bytes < end ? p->offset + p->bytes : end, copy, p->offset);
     }
     kept_close(copy);

@@ -157,7 +157,8 @@ static void register_world(const char *world, const char *own_ranks)
     char host[256], *host_map, *rank_map;
     uint32_t own_count = 1;
     for (const char *at = own_ranks; *at; at++)
-        own_count += *at == ',';
+        if (*at == ',')
+            own_count++;
     if (gethostname(host, sizeof host) != 0)
         err(1, "host name");
     char *hosts = list_of_all_nodes(host, ','), *ranks = list_of_all_nodes(own_ranks, ';');
@@ -195,7 +196,7 @@ int main(int argc, char **argv)
     load_library();
     start_server();
     register_world(proc.world, argv[3]);
-    for (char *rank; (rank = strsep(&argv[3], ","));) {
+    for (char *rank = strsep(&argv[3], ","); rank; rank = strsep(&argv[3], ",")) {
         proc.rank = (uint32_t)strtoul(rank, NULL, 10);
         check(pmix.server_register_client(&proc, geteuid(), getegid(), NULL, NULL, NULL), "cannot register a rank");
     }

@@ -43,7 +43,9 @@ static const char *check_groups(const char *key, const void *value, size_t bytes
     if (strncmp(key, GROUP_ID_KEYS, strlen(GROUP_ID_KEYS)) != 0)
         return NULL;
     const char *name = key + strlen(GROUP_ID_KEYS), *error = check_name(ACCOUNT_ID_KEYS, name, NULL, 0);
-    return error ? error : check_name(GROUP_ID_KEYS, name, value, bytes);
+    if (error)
+        return error;
+    return check_name(GROUP_ID_KEYS, name, value, bytes);
 }
 
 /* Each of these values begins with an id. If one were overwritten, two accounts or groups could share a site id. */
@@ -96,7 +98,10 @@ const char *accounts_check_homes(void)
     if (!homes)
         return !any_lacks_home || errno == ENOENT ? NULL : "cannot read " ACCOUNT_HOMES "; see `fs status`";
     message[0] = 0;
-    for (const struct dirent *entry; !message[0] && (entry = readdir(homes));) {
+    while (!message[0]) {
+        const struct dirent *entry = readdir(homes);
+        if (!entry)
+            break;
         const uint32_t id = owner_of_home(entry->d_name, strlen(entry->d_name));
         if (user_is_account(id) && lacks_home[id - OWNER_ACCOUNT_FIRST])
             snprintf(message, sizeof message,

@@ -45,8 +45,12 @@ static bool require(struct reader *r, bool condition, const char *error)
 
 static bool read_exactly(struct reader *r, void *to, size_t bytes)
 {
-    if (!r->error && fread(to, 1, bytes, r->file) != bytes)
-        r->error = ferror(r->file) ? strerror(errno) : "the backup is truncated";
+    if (!r->error && fread(to, 1, bytes, r->file) != bytes) {
+        if (ferror(r->file))
+            r->error = strerror(errno);
+        else
+            r->error = "the backup is truncated";
+    }
     return !r->error;
 }
 
@@ -157,7 +161,8 @@ static void read_key(struct reader *r, struct wire_reader *fields)
         wire_get_u16(fields); /* the account for whose share it counts */
     if (!require(r, wire_done(fields) && bytes <= SHOAL_VALUE_MAX, damaged))
         return;
-    r->summary.keys += !is_system_key(name, name_bytes);
+    if (!is_system_key(name, name_bytes))
+        r->summary.keys++;
     if (bytes == SHOAL_VALUE_MAX)
         defer_key(r, revision, name);
     else if (r->visit)

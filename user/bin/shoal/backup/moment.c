@@ -81,7 +81,7 @@ static uint64_t number_of(const char *key)
 static bool collect_changes(void)
 {
     uint32_t ring_changes = 0;
-    for (const struct hash_link *link; (link = hash_after(&latest, NULL));)
+    for (const struct hash_link *link = hash_after(&latest, NULL); link; link = hash_after(&latest, NULL))
         (void)item_remove(&latest, link->hash);
     for (size_t at = 0; at < follower.changes.count; change_count++) {
         const struct change *c = (const void *)(follower.changes.at + at);
@@ -90,7 +90,8 @@ static bool collect_changes(void)
         ASSERT(at <= follower.changes.count && strlen(key) < c->bytes);
         if (c->revision <= tables.revision || c->revision > follower.until)
             continue;
-        ring_changes += strcmp(key, RING_KEY) == 0;
+        if (strcmp(key, RING_KEY) == 0)
+            ring_changes++;
         item_set(&latest, number_of(key), c, sizeof *c + c->bytes);
     }
     EACH_ITEM (item, &latest) {
@@ -132,12 +133,16 @@ static bool try_take(void)
     follower.deadline = 0;
     follower.has_arrived = false;
     err_t err = shoal_watch_begin(&follower.watch, shoal_cluster(), shoal_in_ms(CALL_MS), SHOAL_WATCH_KEYS, "", 0);
-    if (err || pthread_create(&thread, NULL, follow, NULL) != 0)
-        DIE("%s", words_for(err ? err : E_NO_MEMORY));
+    if (err || pthread_create(&thread, NULL, follow, NULL) != 0) {
+        if (!err)
+            err = E_NO_MEMORY;
+        DIE("%s", words_for(err));
+    }
     if (control_backup_begin(control(), false, &tables))
         DIE("%s", control()->error);
     create_snapshot();
-    if ((err = shoal_get(shoal_cluster(), shoal_in_ms(CALL_MS), RING_KEY, ring, sizeof ring, NULL, &revision)))
+    err = shoal_get(shoal_cluster(), shoal_in_ms(CALL_MS), RING_KEY, ring, sizeof ring, NULL, &revision);
+    if (err)
         DIE("%s", words_for(err));
     ASSERT(revision > tables.revision);
     follower.deadline = shoal_in_ms(CALL_MS);

@@ -69,9 +69,16 @@ static bool has_snapshot(const char *path, void *unused)
 static void store_key_list(char *path)
 {
     const int fd = store_create(path, O_TRUNC, OWNER_ADMIN);
-    const int error = fd < 0 || fchmod(fd, 0600) != 0 ? errno : store_write_all(fd, checksums.at, checksums.count);
-    if (error || close(fd) != 0)
-        DIE("%s: %s. A backup without --keep needs no space", path, strerror(error ? error : errno));
+    int error;
+    if (fd < 0 || fchmod(fd, 0600) != 0)
+        error = errno;
+    else
+        error = store_write_all(fd, checksums.at, checksums.count);
+    if (error || close(fd) != 0) {
+        if (!error)
+            error = errno;
+        DIE("%s: %s. A backup without --keep needs no space", path, strerror(error));
+    }
 }
 
 static const char *pack_key(void *unused, const char *key, const void *value, size_t bytes)
@@ -82,7 +89,8 @@ static const char *pack_key(void *unused, const char *key, const void *value, si
     bytes_add(&record, value, bytes);
     const uint64_t checksum = archive_checksum(record.at, record.count, label.volume);
     bytes_add(&checksums, &checksum, sizeof checksum);
-    user_keys += !is_system_key(key, strlen(key));
+    if (!is_system_key(key, strlen(key)))
+        user_keys++;
     if (!item_remove(&base_keys, checksum))
         archive_record(RECORD_KEY, record.at, record.count, NULL, 0);
     return NULL;

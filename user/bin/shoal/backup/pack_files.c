@@ -267,7 +267,8 @@ static void pack_entry(const struct transfer_entry *e, void *directory_has_chang
         path_cut(parent_bytes);
         return;
     }
-    progress.files += !packed && e->inode != TRANSFER_ROOT;
+    if (!packed && e->inode != TRANSFER_ROOT)
+        progress.files++;
     *(bool *)directory_has_changed |= (e->flags & TRANSFER_IS_ADDED) != 0;
     if (e->flags & TRANSFER_IS_ADDED && (packed || !(e->flags & TRANSFER_IS_NEW)))
         record_entry(RECORD_LINK, e);

@@ -6,6 +6,7 @@
 #include <abi/node.h>
 #include <abi/roles.h>
 #include <abi/system_keys.h>
+#include <base/try.h>
 #include <errno.h>
 #include <idl/cluster.h>
 #include <mounts/record.h>
@@ -41,7 +42,10 @@ static int require_new_cluster(void)
     struct shoal_keys keys;
     struct shoal_key key;
     err_t err = shoal_keys_begin(&keys, shoal_cluster(), "");
-    while (!err && (err = shoal_keys_next(&keys, shoal_in_ms(CALL_MS), &key)) == E_OK) {
+    while (!err) {
+        err = shoal_keys_next(&keys, shoal_in_ms(CALL_MS), &key);
+        if (err != E_OK)
+            break;
         if (starts_with(key.name, JOBS_PREFIX))
             return fail("this cluster is not new: it has run jobs. Use --force to write over its keys");
         if (!starts_with(key.name, SYSTEM_KEY_PREFIX))
@@ -65,7 +69,9 @@ static int raise_counters(const struct restore *r, const struct backup_summary *
 static err_t flush(struct restore *r)
 {
     bool held;
-    err_t err = r->batch.count ? shoal_txn_commit(&r->batch, shoal_cluster(), shoal_in_ms(CALL_MS), &held, NULL) : E_OK;
+    err_t err = E_OK;
+    if (r->batch.count)
+        err = shoal_txn_commit(&r->batch, shoal_cluster(), shoal_in_ms(CALL_MS), &held, NULL);
     shoal_txn_begin(&r->batch);
     return err;
 }
@@ -73,7 +79,9 @@ static err_t flush(struct restore *r)
 static err_t write_key(struct restore *r, const char *key, const void *value, size_t bytes)
 {
     size_t step_bytes = sizeof(struct txn_step) + strlen(key) + bytes + 7;
-    err_t err = r->batch.count == TXN_STEPS_MAX || r->batch.used + step_bytes > TXN_BYTES_MAX ? flush(r) : E_OK;
+    err_t err = E_OK;
+    if (r->batch.count == TXN_STEPS_MAX || r->batch.used + step_bytes > TXN_BYTES_MAX)
+        err = flush(r);
     if (!err && step_bytes > TXN_BYTES_MAX)
         return shoal_put(shoal_cluster(), shoal_in_ms(CALL_MS), key, value, bytes, SHOAL_ANY_REVISION, NULL);
     shoal_txn_put(&r->batch, SHOAL_THEN, key, value, bytes);
@@ -123,10 +131,11 @@ static const char *write_keys(struct restore *r, FILE *file)
     if (r->scheduler_runs)
         puts("This cluster has jobs of its own; those of the backup are left out.");
     shoal_txn_begin(&r->batch);
-    const char *error = visit_keys(file, visit, r);
-    if (error)
-        return error;
-    err = r->has_jobs ? write_key(r, JOBS_HEAD, r->head, r->head_bytes) : E_OK;
+    TRY(visit_keys(file, visit, r));
+    if (r->has_jobs)
+        err = write_key(r, JOBS_HEAD, r->head, r->head_bytes);
+    else
+        err = E_OK;
     if (!err)
         err = flush(r);
     return err ? words_for(err) : NULL;
@@ -162,7 +171,10 @@ static int restore(struct restore *r, FILE *file)
     }
     if (!cluster_handle() || (!r->force && require_new_cluster()))
         return 1;
-    if ((error = visit_keys(file, accounts_check_key, NULL)) || (error = accounts_check_homes()))
+    error = visit_keys(file, accounts_check_key, NULL);
+    if (!error)
+        error = accounts_check_homes();
+    if (error)
         return fail("%s", error);
     if (raise_counters(r, &s))
         return 1;
@@ -175,7 +187,9 @@ static int require_no_key(const char *prefix, const char *cause)
     struct shoal_keys keys;
     struct shoal_key key;
     err_t err = shoal_keys_begin(&keys, shoal_cluster(), prefix);
-    if (!err && !(err = shoal_keys_next(&keys, shoal_in_ms(CALL_MS), &key)))
+    if (!err)
+        err = shoal_keys_next(&keys, shoal_in_ms(CALL_MS), &key);
+    if (!err)
         return fail("this cluster is not new: %s", cause);
     return err == E_NOT_FOUND ? 0 : fail("%s", words_for(err));
 }
@@ -216,12 +230,16 @@ static int restore_whole(struct restore *r, FILE *file)
 static int restore_from_input(struct restore *r)
 {
     char block[4096], *bytes = NULL;
-    size_t size = 0, count;
+    size_t size = 0;
     FILE *spool = open_memstream(&bytes, &size);
     if (!spool)
         return fail("out of memory");
-    while (!ferror(spool) && (count = fread(block, 1, sizeof block, stdin)) > 0)
+    while (!ferror(spool)) {
+        const size_t count = fread(block, 1, sizeof block, stdin);
+        if (count <= 0)
+            break;
         fwrite(block, 1, count, spool);
+    }
     bool failed = ferror(spool) || ferror(stdin);
     FILE *file = fclose(spool) != 0 || failed ? NULL : fmemopen(bytes, size, "rb");
     int status;

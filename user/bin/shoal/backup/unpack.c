@@ -54,7 +54,8 @@ static void read_entry(const struct record *r)
     archive_require(transfer_entry_bytes(e) <= BLOCK_BYTES && transfer_entry_bytes(e) - in_body == r->bytes);
     copy_record(r, e, r->bytes);
     archive_read((char *)e + r->bytes, in_body);
-    progress.files += r->kind == RECORD_CREATE;
+    if (r->kind == RECORD_CREATE)
+        progress.files++;
     if (stages)
         staging_apply(r->kind, e);
 }
@@ -124,7 +125,7 @@ const struct archive_label *unpack(FILE *in, bool checks, struct backup_summary 
         const struct record *r;
         archive_open(in);
         read_label(archive_next());
-        while ((r = archive_next())->kind != RECORD_END)
+        for (r = archive_next(); r->kind != RECORD_END; r = archive_next())
             read_record(r);
         copy_record(r, summary_out, sizeof *summary_out);
         archive_close();

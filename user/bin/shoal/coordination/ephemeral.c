@@ -35,7 +35,7 @@ static err_t await_removal(void)
 static void *guard_thread(void *unused)
 {
     err_t err;
-    while ((err = await_removal()) != E_NOT_FOUND && err != E_NO_RIGHT)
+    for (err = await_removal(); err != E_NOT_FOUND && err != E_NO_RIGHT; err = await_removal())
         nanosleep(&(struct timespec){.tv_nsec = 10000000}, NULL);
     if (err == E_NO_RIGHT || guarded.ended)
         return NULL;
@@ -52,7 +52,9 @@ int run_while_key_exists(const char *key, char **words)
     guarded.key = strdup(key);
     guarded.program = words[0];
     start_options.leased = true;
-    err_t err = guarded.key ? os_spawn_service(soon(), &service) : E_NO_MEMORY;
+    err_t err = E_NO_MEMORY;
+    if (guarded.key)
+        err = os_spawn_service(soon(), &service);
     if (!err)
         err = start_program(service, words, HANDLE_NONE, &guarded.process);
     if (err)

@@ -107,7 +107,11 @@ int get_run(int argc, char **argv)
     g->raw = raw;
     g->as_json = as_json;
     g->json = (struct json){.out = stdout};
-    err_t err = prefix ? print_values(g, key) : print_value(g, key);
+    err_t err;
+    if (prefix)
+        err = print_values(g, key);
+    else
+        err = print_value(g, key);
     free(g);
     return report(key, err);
 }
@@ -190,7 +194,11 @@ int keys_run(int argc, char **argv)
     if (!cluster_handle())
         return 1;
     err_t err = shoal_keys_begin(&listing, shoal_cluster(), parsed.count ? parsed.operands[0] : "");
-    if (!err)
-        err = as_json ? list_as_json() : list_as_table();
+    if (!err) {
+        if (as_json)
+            err = list_as_json();
+        else
+            err = list_as_table();
+    }
     return err ? fail("%s", words_for(err)) : 0;
 }

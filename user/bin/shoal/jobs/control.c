@@ -79,7 +79,8 @@ int job_wait(const struct job_flags *flags, char **words)
         int status = report(control_job_find(control(), *words, &job));
         if (!status)
             status = await_success(&job, flags->json);
-        result = status ? status : result;
+        if (status)
+            result = status;
     }
     return node && await_idle_node(node) ? 1 : result;
 }
@@ -104,11 +105,14 @@ static int stop_rank(const struct job_flags *flags, struct job_row *job)
     err_t err = control_job_stop_rank(control(), job, flags->logs.rank);
     while (!err && !flags->no_wait) {
         struct task_row task = {.rank = flags->logs.rank, .state = TASK_ENDED};
-        if ((err = control_tasks_each(control(), job->id, note_if_running, &task)) || task.state == TASK_ENDED)
+        err = control_tasks_each(control(), job->id, note_if_running, &task);
+        if (err || task.state == TASK_ENDED)
             break;
         usleep(RANK_POLL_MS * 1000);
     }
-    return report(err ? err : control_job_refresh(control(), job, 0));
+    if (!err)
+        err = control_job_refresh(control(), job, 0);
+    return report(err);
 }
 
 static int stop_one(const struct job_flags *flags, const char *word)
@@ -131,7 +135,8 @@ int job_stop(const struct job_flags *flags, char **words)
     int result = 0;
     for (; *words; words++) {
         int status = stop_one(flags, *words);
-        result = status ? status : result;
+        if (status)
+            result = status;
     }
     return result;
 }
@@ -156,7 +161,9 @@ int job_retry(const struct job_flags *flags, char **words)
     struct job_summary job;
     uint32_t queued = 0;
     err_t err = control_job_summary(control(), words[0], &job);
-    if (err || (err = control_job_retry(control(), &job, &queued)))
+    if (!err)
+        err = control_job_retry(control(), &job, &queued);
+    if (err)
         return report(err);
     if (!flags->json)
         printf("queued %u failed rank%s again\n", queued, queued == 1 ? "" : "s");
@@ -173,7 +180,8 @@ int job_remove(const struct job_flags *flags, char **words)
             err = control_job_remove(control(), &job);
         if (!err && flags->json)
             job_print_summary(&job, true);
-        result = err ? report(err) : result;
+        if (err)
+            result = report(err);
     }
     return result;
 }

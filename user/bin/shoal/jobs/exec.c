@@ -32,7 +32,10 @@ static void *copy(void *argument)
     const bool is_input = r->own == STDIN_FILENO;
     const int from = is_input ? r->own : r->far, to = is_input ? r->far : r->own;
     const bool is_terminal = isatty(from); /* which ends with an error */
-    for (ssize_t count; !r->error && (count = read(from, buffer, sizeof buffer));) {
+    while (!r->error) {
+        const ssize_t count = read(from, buffer, sizeof buffer);
+        if (!count)
+            break;
         if (count < 0 && errno == EAGAIN) {
             (void)poll(&(struct pollfd){.fd = from, .events = POLLIN}, 1, -1);
         } else if (count < 0 && errno != EINTR) {
@@ -159,7 +162,9 @@ int job_exec(char **words)
             (void)open("/dev/null", O_RDONLY);
     ask_for_terminal(&e);
     err_t err = control_job_summary(control(), name, &job);
-    if (err || (err = control_job_exec(control(), &job.row, &e)))
+    if (!err)
+        err = control_job_exec(control(), &job.row, &e);
+    if (err)
         return report(err), STATUS_NO_NODE;
     control_close(control());
     return attend(&e);

@@ -1,5 +1,6 @@
 /* Several foreground programs at once. A second thread receives their output and passes it on by whole lines. A program
  * is awaited once both its streams are closed, so a running one costs no thread and no pending call. */
+#include <base/try.h>
 #include <cli/lines.h>
 #include <errno.h>
 #include <idl/control.h>
@@ -80,7 +81,9 @@ static err_t on_write(uint64_t badge, const char *bytes, uint32_t count)
     size_t complete = lines_complete(bytes, count);
     if (!complete && stream->used + count > LINE_BYTES_MAX)
         complete = count;
-    err_t err = complete ? pass_on(stream, bytes, complete) : E_OK;
+    err_t err = E_OK;
+    if (complete)
+        err = pass_on(stream, bytes, complete);
     if (complete < count) {
         stream->partial = resize(stream->partial, stream->used + count - complete);
         memcpy(stream->partial + stream->used, bytes + complete, count - complete);
@@ -156,9 +159,14 @@ void group_prepare(struct group_launch *l, const char *label, char **words)
 err_t group_launch(struct group_launch *l, handle_t *control_out)
 {
     struct member *m = l->member;
-    const err_t err = l->err ? l->err : launch_run(&l->launch, &m->process);
+    err_t err;
+    if (l->err)
+        err = l->err;
+    else
+        err = launch_run(&l->launch, &m->process);
     *control_out = m->process.control;
-    group.running += !err;
+    if (!err)
+        group.running++;
     os_handle_close(l->streams[0]);
     os_handle_close(l->streams[1]);
     return err;
@@ -168,12 +176,13 @@ err_t group_start(uint32_t node, const char *label, char **words)
 {
     struct group_launch l = {.node = node};
     handle_t unused;
-    err_t err = node ? node_processes(node, &l.service) : os_spawn_service(soon(), &l.service);
-    if (err)
-        return err;
+    if (node)
+        TRY(node_processes(node, &l.service));
+    else
+        TRY(os_spawn_service(soon(), &l.service));
     l.position = group.started++;
     group_prepare(&l, label, words);
-    err = group_launch(&l, &unused);
+    err_t err = group_launch(&l, &unused);
     os_handle_close(l.service);
     return err;
 }
@@ -208,14 +217,17 @@ void group_measure(struct spawned *process, struct group_end *out)
     struct spawn_end *end = &out->end;
     out->err = control_outcome(process->control, DEADLINE_NEVER, &end->cause, &end->code, &end->detail,
                                &out->peak_bytes, &out->cpu_ns);
-    if (out->err && !(out->err = os_spawn_wait(process, DEADLINE_NEVER, end)))
-        (void)control_usage(process->control, soon(), NULL, &out->peak_bytes, &out->cpu_ns);
+    if (out->err) {
+        out->err = os_spawn_wait(process, DEADLINE_NEVER, end);
+        if (!out->err)
+            (void)control_usage(process->control, soon(), NULL, &out->peak_bytes, &out->cpu_ns);
+    }
 }
 
 bool group_await(struct group_end *out, bool measures)
 {
     struct member *member;
-    while (!(member = next_closed())->process.control) /* it failed to start */
+    for (member = next_closed(); !member->process.control; member = next_closed()) /* it failed to start */
         free(member);
     *out = (struct group_end){.position = member->serial - 1, .node = member->node};
     if (measures)

@@ -81,9 +81,13 @@ static bool takes(const struct subcommand *sub, const char *name)
 {
     char flag[32];
     const size_t length = (size_t)snprintf(flag, sizeof flag, "--%s", name);
-    for (const char *at = sub->usage; (at = strstr(at, flag)); at += length)
+    for (const char *at = sub->usage;; at += length) {
+        at = strstr(at, flag);
+        if (!at)
+            break;
         if (strchr(" ]|", at[length]))
             return true;
+    }
     return strcmp(name, "json") == 0;
 }
 
@@ -144,13 +148,17 @@ static int submit_or_plan(char **words, bool plan)
     struct run_flags flags = {0};
     control_draft_init(&flags.draft);
     words = flags_read(&flags, words);
-    if (!words || !*words)
-        return words ? job_usage() : STATUS_USAGE;
+    if (!words)
+        return STATUS_USAGE;
+    if (!*words)
+        return job_usage();
     if (plan && (flags.draft.given || (words[1] && strcmp(words[1], "--json") != 0)))
         return submit_words(&flags, words, true);
     char **rest = flags_read(&flags, words + 1);
-    if (!rest || *rest)
-        return rest ? job_usage() : STATUS_USAGE;
+    if (!rest)
+        return STATUS_USAGE;
+    if (*rest)
+        return job_usage();
     if (plan && strcmp(*words, "-") != 0 && !strchr(*words, '/') && access(*words, F_OK) != 0)
         return job_why(&(struct job_flags){.json = flags.json}, words);
     return submit_file(&flags, *words, plan);

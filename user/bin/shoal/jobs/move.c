@@ -32,9 +32,10 @@ int job_move(const struct job_flags *flags, char **words)
 static int freeze_ranks(const struct job_flags *flags, const char *word, bool frozen)
 {
     struct job_summary job;
-    const err_t err = control_job_summary(control(), word, &job);
-    return finish(flags, &job.row,
-                  err ? err : control_ranks_set(control(), &job, flags->ranks, JOB_RANK_FROZEN, frozen));
+    err_t err = control_job_summary(control(), word, &job);
+    if (!err)
+        err = control_ranks_set(control(), &job, flags->ranks, JOB_RANK_FROZEN, frozen);
+    return finish(flags, &job.row, err);
 }
 
 int job_suspend(const struct job_flags *flags, char **words)
@@ -42,8 +43,10 @@ int job_suspend(const struct job_flags *flags, char **words)
     if (flags->ranks)
         return freeze_ranks(flags, words[0], true);
     struct job_row job;
-    const err_t err = control_job_find(control(), words[0], &job);
-    const int status = finish(flags, &job, err ? err : control_job_suspend(control(), &job, how(flags)));
+    err_t err = control_job_find(control(), words[0], &job);
+    if (!err)
+        err = control_job_suspend(control(), &job, how(flags));
+    const int status = finish(flags, &job, err);
     if (!status && !flags->json && job.reason[0])
         puts(job.reason);
     return status;
@@ -54,6 +57,8 @@ int job_resume(const struct job_flags *flags, char **words)
     if (flags->ranks)
         return freeze_ranks(flags, words[0], false);
     struct job_row job;
-    const err_t err = control_job_find(control(), words[0], &job);
-    return finish(flags, &job, err ? err : control_job_resume(control(), &job));
+    err_t err = control_job_find(control(), words[0], &job);
+    if (!err)
+        err = control_job_resume(control(), &job);
+    return finish(flags, &job, err);
 }

@@ -29,8 +29,10 @@ static const char *state_text(const struct cluster_job *row)
     static const char *const states[] = {"waiting", "placed", "running"};
     if (row->state < TASK_ENDED)
         return row->stopping ? "ending" : states[row->state];
-    if (row->cause == EXIT_KILLED || row->cause == EXIT_NODE_LOST)
-        return row->cause == EXIT_KILLED ? "killed" : "lost";
+    if (row->cause == EXIT_KILLED)
+        return "killed";
+    if (row->cause == EXIT_NODE_LOST)
+        return "lost";
     return row->cause == EXIT_EXITED ? "ended" : "failed";
 }
 
@@ -129,9 +131,12 @@ static void count_kernel_row(const struct cluster_job *row, void *context)
     if (row->job != job->id)
         return;
     job->count++;
-    job->running += row->state != TASK_ENDED;
-    job->cancelled += row->state == TASK_ENDED && row->cause == EXIT_KILLED;
-    job->lost += row->state == TASK_ENDED && row->cause == EXIT_NODE_LOST;
+    if (row->state != TASK_ENDED)
+        job->running++;
+    if (row->state == TASK_ENDED && row->cause == EXIT_KILLED)
+        job->cancelled++;
+    if (row->state == TASK_ENDED && row->cause == EXIT_NODE_LOST)
+        job->lost++;
 }
 
 static err_t kill_kernel_job(struct job_row *job)

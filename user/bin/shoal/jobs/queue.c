@@ -16,9 +16,12 @@ static int for_each_job(const struct job_flags *flags, char **words,
 {
     int result = 0;
     for (struct job_summary job; *words; words++) {
-        const err_t err = control_job_summary(control(), *words, &job);
-        const int status = finish(flags, &job, err ? err : change(flags, &job));
-        result = status ? status : result;
+        err_t err = control_job_summary(control(), *words, &job);
+        if (!err)
+            err = change(flags, &job);
+        const int status = finish(flags, &job, err);
+        if (status)
+            result = status;
     }
     return result;
 }
@@ -65,6 +68,8 @@ int job_signal(const struct job_flags *flags, char **words)
         return fail("'%.40s' is not a signal", words[1]), STATUS_USAGE;
     if (flags->target && !sched_read_signal_target(flags->target, &target))
         return fail("invalid --to '%.40s': expected all, first or children", flags->target), STATUS_USAGE;
-    const err_t err = control_job_summary(control(), words[0], &job);
-    return finish(flags, &job, err ? err : control_job_signal(control(), &job, flags->logs.rank, signal, target));
+    err_t err = control_job_summary(control(), words[0], &job);
+    if (!err)
+        err = control_job_signal(control(), &job, flags->logs.rank, signal, target);
+    return finish(flags, &job, err);
 }

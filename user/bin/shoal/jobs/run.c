@@ -171,7 +171,8 @@ static int reap_all(const char *program, int result)
 {
     for (uint32_t node; group_running();) {
         int status = group_reap(program, &node);
-        result = status ? status : result;
+        if (status)
+            result = status;
     }
     return result;
 }
@@ -189,7 +190,10 @@ static struct node_set select_nodes(char *list, const struct member_view *member
     if (!node_set_is_empty(&selected))
         return selected;
     /* A comma may end the list. */
-    for (const char *word; (word = strsep(&list, ",")) && (*word || list || node_set_is_empty(&selected));) {
+    for (;;) {
+        const char *word = strsep(&list, ",");
+        if (!word || (!*word && !list && !node_set_is_empty(&selected)))
+            break;
         uint32_t node = cluster_node_number(word);
         if (!member_view_get(members, node)->node)
             return fail("'%s' is not a node; `nodes` lists them", word), none;
@@ -209,7 +213,10 @@ static int on_several(char *list, bool label, char **words)
     const struct node_set selected = select_nodes(list, &members);
     int status = node_set_is_empty(&selected) ? STATUS_NO_NODE : 0;
     set_number("SHOAL_COUNT", node_set_count(&selected));
-    for (uint32_t rank = 0, node = 0; status != STATUS_NO_PROGRAM && (node = node_set_next(&selected, node));) {
+    for (uint32_t rank = 0, node = 0; status != STATUS_NO_PROGRAM;) {
+        node = node_set_next(&selected, node);
+        if (!node)
+            break;
         set_number("SHOAL_RANK", rank++);
         set_number("SHOAL_NODE", node);
         err_t err = group_start(node, label ? member_view_get(&members, node)->name : "", words);
@@ -235,7 +242,8 @@ int on_run(int argc, char **argv)
         return usage();
     if (lacks_job())
         return tell_confined();
-    if (!(words = choose_image(spec, as_command(words))))
+    words = choose_image(spec, as_command(words));
+    if (!words)
         return STATUS_NO_NODE;
     if (flags.label || strcmp(*target, "all") == 0 || strchr(*target, ','))
         return on_several(*target, flags.label, words);
@@ -325,7 +333,8 @@ static void reap_one(struct placement *p, const char *program)
     uint32_t node;
     int status = group_reap(program, &node);
     uint32_t i = p->alone ? 0 : node - 1;
-    p->status = status ? status : p->status;
+    if (status)
+        p->status = status;
     sched_release(&p->nodes[i], &p->spec);
     p->demand.own[i]--;
     p->demand.held = (struct node_set){0};
@@ -344,8 +353,11 @@ static int start_next(struct placement *p, const char *label, char **words)
 {
     for (err_t err = E_OK;;) {
         uint32_t chosen = choose(p), node = p->alone ? 0 : chosen;
-        if (!chosen && !group_running())
-            return err ? tell_start("", words[0], err) : tell_no_node(p);
+        if (!chosen && !group_running()) {
+            if (err)
+                return tell_start("", words[0], err);
+            return tell_no_node(p);
+        }
         if (!chosen) {
             reap_one(p, words[0]);
             continue;
@@ -408,9 +420,11 @@ static int run_mpi(struct placement *p, bool label, char **words)
     setenv("SHOAL_MPI_WORLD", world, 1);
     start_options.contained = true;
     int status = start_ranks(p, label, words);
-    for (uint32_t node; !status && group_running();)
-        if ((status = group_reap(words[0], &node)) && group_running())
+    for (uint32_t node; !status && group_running();) {
+        status = group_reap(words[0], &node);
+        if (status && group_running())
             fail("a rank on node %u failed with status %d; the other ranks are ended", node, status);
+    }
     return status;
 }
 
@@ -424,7 +438,8 @@ static int run_placed(struct placement *p, bool label, char **words)
     uint32_t node = choose(p);
     if (!node)
         return tell_no_node(p);
-    node = p->alone ? 0 : node;
+    if (p->alone)
+        node = 0;
     set_number("SHOAL_RANK", 0);
     set_number("SHOAL_NODE", node);
     return run_attached(node, words);
@@ -434,7 +449,9 @@ static int run_foreground(const struct run_flags *flags, char **words)
 {
     struct placement p = {.spec = flags->draft.spec};
     struct control_job_nodes labelled = {0};
-    const err_t err = needs_labels(&p.spec) ? control_job_nodes(control(), JOB_INTENT_QUERY, &labelled) : E_OK;
+    err_t err = E_OK;
+    if (needs_labels(&p.spec))
+        err = control_job_nodes(control(), JOB_INTENT_QUERY, &labelled);
     int status = err == E_NOT_FOUND ? 0 : report(err);
     if (!p.spec.memory_bytes)
         p.spec.memory_bytes = PROCESS_BYTES;
@@ -460,7 +477,10 @@ static int run_interactive(const struct run_flags *flags, char **words)
         return fail("%s", draft.error);
     const char *program = words[0] ? words[0] : sched_item_next(&draft.spec, SCHED_IMAGE, NULL);
     const int status = report(allocation_acquire(&draft, program, tell_waiting));
-    if (status || !(words = choose_image(&flags->draft.spec, words)))
+    if (status)
+        return status ? status : STATUS_NO_NODE;
+    words = choose_image(&flags->draft.spec, words);
+    if (!words)
         return status ? status : STATUS_NO_NODE;
     const uint32_t node = allocation_current()->ranks[0].node;
     set_number("SHOAL_NODE", node);
@@ -472,8 +492,10 @@ int run_run(int argc, char **argv)
     struct run_flags flags = {0};
     control_draft_init(&flags.draft);
     char **words = flags_read(&flags, argv + 1);
-    if (!words || !has_command(&flags, words))
-        return words ? usage() : STATUS_USAGE;
+    if (!words)
+        return STATUS_USAGE;
+    if (!has_command(&flags, words))
+        return usage();
     if (flags.job)
         return submit_words(&flags, words, false);
     if (!apply_flags(&flags))

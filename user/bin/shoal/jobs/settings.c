@@ -26,7 +26,9 @@ int setting_exchange(const char *key, const char *wanted, char value[SETTING_BYT
     uint32_t bytes = 0;
     if (wanted && strlen(wanted) >= SETTING_BYTES)
         return fail("the value has more than %u characters", SETTING_BYTES - 1), STATUS_USAGE;
-    err_t err = wanted ? store(key, wanted) : E_OK;
+    err_t err = E_OK;
+    if (wanted)
+        err = store(key, wanted);
     if (err == E_NO_RIGHT)
         return fail("this needs the admin role");
     if (!err)

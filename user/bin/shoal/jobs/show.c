@@ -101,7 +101,9 @@ int job_list(const struct job_flags *flags, char **words)
     err_t err = control_jobs_query(control(), &flags->filter, list_line, &table);
     if (!err)
         table_begin(&table);
-    return report(err ? err : overdue.err);
+    if (!err)
+        err = overdue.err;
+    return report(err);
 }
 
 static const char *node_cell(uint32_t node)
@@ -133,7 +135,9 @@ int job_attempts(const struct job_flags *flags, char **words)
     err_t err = control_job_summary(control(), words[0], &job);
     if (!err && flags->json)
         return report(control_attempts_write(control(), &(struct json){.out = stdout}, &job, flags->logs.rank));
-    if (!err && !(err = control_attempts_each(control(), &job, flags->logs.rank, attempt_line, &table)))
+    if (!err)
+        err = control_attempts_each(control(), &job, flags->logs.rank, attempt_line, &table);
+    if (!err)
         table_begin(&table);
     return report(err);
 }
@@ -310,7 +314,9 @@ static err_t show_text(const struct job_summary *summary, const struct sched_spe
         printf("used       %s of CPU time, and at most %s of memory for a task\n", duration_cell(summary->cpu_ms, text),
                size_text(summary->peak_bytes));
     const err_t err = show_ranks(summary);
-    return err || !spec->movable ? err : show_moves(job->id);
+    if (err || !spec->movable)
+        return err;
+    return show_moves(job->id);
 }
 
 int job_show(const struct job_flags *flags, char **words)
@@ -322,7 +328,9 @@ int job_show(const struct job_flags *flags, char **words)
         return report(control_job_write(control(), &(struct json){.out = stdout}, &job));
     if (!err)
         err = control_job_spec(control(), job.row.id, &stored);
-    return report(err ? err : show_text(&job, &stored.spec));
+    if (!err)
+        err = show_text(&job, &stored.spec);
+    return report(err);
 }
 
 int job_logs(const struct job_flags *flags, char **words)
@@ -331,5 +339,7 @@ int job_logs(const struct job_flags *flags, char **words)
     struct control_log_query query = flags->logs;
     query.json = flags->json;
     err_t err = control_job_find(control(), words[0], &job);
-    return report(err ? err : control_job_logs(control(), &job, &query, stdout));
+    if (!err)
+        err = control_job_logs(control(), &job, &query, stdout);
+    return report(err);
 }

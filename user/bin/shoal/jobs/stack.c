@@ -43,7 +43,11 @@ static err_t read_groups(const char *name, const struct control_stack_query *que
     if (!err)
         err = control_stack_readers_start(control(), &job_out->row, query, &readers, &count);
     for (uint32_t i = 0; !err && i < count; i++) {
-        const char *error = readers[i].error[0] ? readers[i].error : collect(&readers[i]);
+        const char *error;
+        if (readers[i].error[0])
+            error = readers[i].error;
+        else
+            error = collect(&readers[i]);
         if (error)
             stack_groups_add_error(&groups, readers[i].node, error);
     }

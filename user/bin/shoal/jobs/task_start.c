@@ -82,7 +82,10 @@ static int hold_for_first_rank(void)
         if (err || first.state < TASK_RUNNING)
             continue;
         process.process_id = first.process_id;
-        err = first.state == TASK_ENDED ? E_NOT_FOUND : find_process(first.process_id, &process.control);
+        if (first.state == TASK_ENDED)
+            err = E_NOT_FOUND;
+        else
+            err = find_process(first.process_id, &process.control);
         control_close(control());
         if (!err)
             err = os_spawn_wait(&process, DEADLINE_NEVER, &end);
@@ -99,7 +102,9 @@ static int hold(uint64_t caller)
     sigfillset(&others);
     sigdelset(&others, SIGTERM);
     sigprocmask(SIG_SETMASK, &others, NULL);
-    return caller ? hold_for_caller(caller) : hold_for_first_rank();
+    if (caller)
+        return hold_for_caller(caller);
+    return hold_for_first_rank();
 }
 
 /* ---- variables ---- */
@@ -175,8 +180,15 @@ static bool open_streams(const struct start *s, const struct pattern_values *val
         const bool joins = fd == STDERR_FILENO && s->streams[STDOUT_FILENO] &&
                            (s->streams[fd] ? strcmp(paths[fd], paths[STDOUT_FILENO]) == 0 : !s->is_step);
         const int open_flags = fd == STDIN_FILENO ? O_RDONLY : writing;
-        if (joins ? dup2(STDOUT_FILENO, fd) != fd : s->streams[fd] && !open_as(fd, paths[fd], open_flags))
-            return fail("cannot open %s: %s", paths[fd], strerror(errno)), false;
+        bool cannot_open;
+        if (joins)
+            cannot_open = dup2(STDOUT_FILENO, fd) != fd;
+        else
+            cannot_open = s->streams[fd] && !open_as(fd, paths[fd], open_flags);
+        if (cannot_open) {
+            fail("cannot open %s: %s", paths[fd], strerror(errno));
+            return false;
+        }
     }
     return true;
 }

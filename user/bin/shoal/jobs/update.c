@@ -51,9 +51,13 @@ static int update(const char *word, const struct run_flags *flags)
     if (err)
         return report(err);
     uint32_t before = job.allocations;
-    err = flags->ranks ? control_ranks_update(control(), &job, flags->ranks, &flags->draft)
-                       : control_job_update(control(), &job, &flags->draft, !flags->from, dirname(directory));
-    return err ? report(err) : await_update(&job, before, flags->json, flags->no_wait);
+    if (flags->ranks)
+        err = control_ranks_update(control(), &job, flags->ranks, &flags->draft);
+    else
+        err = control_job_update(control(), &job, &flags->draft, !flags->from, dirname(directory));
+    if (err)
+        return report(err);
+    return await_update(&job, before, flags->json, flags->no_wait);
 }
 
 int job_update(char **words)

@@ -204,7 +204,9 @@ static int reboot_idle(struct batch *b, struct node_set *idle)
         }
         const struct cluster_node *n = control_nodes_find(r->survey.nodes, node);
         memcpy(b->before[node].boot_id, n->boot_id, sizeof n->boot_id);
-        const err_t err = can_reboot(r, node) ? cluster_reboot(shoal_cluster(), SHOAL_NEVER, node) : E_NOT_DELIVERED;
+        err_t err = E_NOT_DELIVERED;
+        if (can_reboot(r, node))
+            err = cluster_reboot(shoal_cluster(), SHOAL_NEVER, node);
         if (err == E_NOT_SUPPORTED) {
             printf("node %u: release 0.1 cannot be rebooted remotely; reboot it now\n", node);
         } else if (err == E_NOT_DELIVERED) {

@@ -18,8 +18,11 @@ struct departure {
 static err_t change(const struct departure *d, enum cluster_members action)
 {
     char words[CONTROL_TEXT_BYTES];
-    err_t err = d->keep_data || d->force ? control_node_change_unchecked(control(), d->node, action, words)
-                                         : control_node_change(control(), d->which, action, words);
+    err_t err;
+    if (d->keep_data || d->force)
+        err = control_node_change_unchecked(control(), d->node, action, words);
+    else
+        err = control_node_change(control(), d->which, action, words);
     if (!err)
         puts(words);
     fflush(stdout);
@@ -35,9 +38,16 @@ static int drain(const struct departure *d)
     uint64_t deadline = d->wait || typed ? DEADLINE_NEVER : shoal_in_ms(SCRIPT_MS);
     if (d->no_wait)
         return 0;
-    if (d->wait ? await_idle_node(d->node) : await_drain(d->node))
+    bool failed;
+    if (d->wait)
+        failed = await_idle_node(d->node);
+    else
+        failed = await_drain(d->node);
+    if (failed)
         return 1;
-    err_t err = d->keep_data ? E_OK : control_storage_await_drain(control(), d->node, deadline);
+    err_t err = E_OK;
+    if (!d->keep_data)
+        err = control_storage_await_drain(control(), d->node, deadline);
     if (err != E_TIMED_OUT)
         return err ? fail("%s", control()->error) : 0;
     fail("warning: %s; `nodes drain --wait %u` waits until it does not", control()->error, d->node);
@@ -70,5 +80,7 @@ int departure_run(int argc, char **argv)
         return 1;
     if (control_node_find(control(), d.which, &d.node))
         return fail("%s", control()->error);
-    return drains ? drain(&d) : remove_node(&d);
+    if (drains)
+        return drain(&d);
+    return remove_node(&d);
 }

@@ -148,7 +148,8 @@ static uint32_t voters_heard_within(const struct survey *s, uint64_t span_ns)
 {
     uint32_t heard = 0;
     for (const struct cluster_node *n = s->nodes->rows; n < s->nodes->rows + s->nodes->count; n++)
-        heard += n->voter && survey_is_ready(s, n->node) && n->last_heard_ns <= span_ns;
+        if (n->voter && survey_is_ready(s, n->node) && n->last_heard_ns <= span_ns)
+            heard++;
     return heard;
 }
 
@@ -206,8 +207,10 @@ static int await_data(const struct rollout *r, uint32_t node)
 {
     const uint64_t limit_ms = r->force ? ROLLOUT_SETTLE_MS : r->wait_s * 1000;
     uint64_t deadline = shoal_in_ms(limit_ms);
-    enum fs_health health;
-    for (bool first = true; (health = data_health(node)) != FS_UNUSED && health != FS_HEALTHY; first = false) {
+    for (bool first = true;; first = false) {
+        const enum fs_health health = data_health(node);
+        if (health == FS_UNUSED || health == FS_HEALTHY)
+            break;
         if (first)
             printf("node %u: waiting for /data to become healthy\n", node);
         if (health == FS_REPAIRING)

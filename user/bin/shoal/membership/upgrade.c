@@ -111,7 +111,8 @@ static int select_nodes(struct rollout *u)
         if (!survey_is_member(s, node))
             return fail("node %u is not a member; `nodes` lists them", node);
     for (const struct cluster_version *row = s->versions.rows; row < s->versions.rows + s->versions.count; row++) {
-        members += row->role != CLUSTER_MEMBERS_REMOVE;
+        if (row->role != CLUSTER_MEMBERS_REMOVE)
+            members++;
         if (takes_all && row->role != CLUSTER_MEMBERS_REMOVE)
             node_set_add(&u->pending, row->node);
     }
@@ -285,10 +286,15 @@ int upgrade_run(int argc, char **argv)
         struct listing_format format;
         if (!listing_format_parse(argv + 2, &format))
             return usage();
-        return format.as_json ? versions_show(&format) : warn_of_data(versions_show(&format));
+        if (format.as_json)
+            return versions_show(&format);
+        return warn_of_data(versions_show(&format));
     }
-    if (argc > 1 && strcmp(argv[1], "finalize") == 0)
-        return parse_words(argv + 2, NULL, 0, 0, 0) ? finalize_and_warn() : usage();
+    if (argc > 1 && strcmp(argv[1], "finalize") == 0) {
+        if (parse_words(argv + 2, NULL, 0, 0, 0))
+            return finalize_and_warn();
+        return usage();
+    }
     int status = parse(argv, &u);
     if (status)
         return status;

@@ -128,8 +128,12 @@ int events_run(int argc, char **argv)
     else if (!l.follows)
         json_array(&l.json, NULL);
     err_t err;
-    while (!(err = control_events_each(control(), &cursor, show, &l)) && l.follows && fflush(stdout) == 0)
+    for (;;) {
+        err = control_events_each(control(), &cursor, show, &l);
+        if (err || !l.follows || fflush(stdout) != 0)
+            break;
         usleep(FOLLOW_US);
+    }
     if (l.as_json && !l.follows)
         json_end(&l.json);
     return err ? fail("%s", control()->error) : 0;

@@ -18,7 +18,11 @@ bool node_view_open(const char *node, struct node_view *view)
         fail("%s: there is no such node; `nodes` lists them", node);
         return false;
     }
-    err_t err = node ? node_processes(number, &view->server) : os_spawn_service(node_view_deadline(), &view->server);
+    err_t err;
+    if (node)
+        err = node_processes(number, &view->server);
+    else
+        err = os_spawn_service(node_view_deadline(), &view->server);
     if (!err)
         err = process_machine(view->server, node_view_deadline(), &view->uptime_ns, &view->system, sizeof view->system,
                               &system_bytes, &view->cluster, sizeof view->cluster, &cluster_bytes);

@@ -101,9 +101,10 @@ static int show_services(const struct node_view *view, struct json *j, const cha
         json_array(j, key);
     else
         printf("SERVICE        STATE      PROCESS RESTARTS  DETAIL\n");
-    while (!(err = process_services(view->server, node_view_deadline(), position, &position, rows, sizeof rows,
-                                    &length)) &&
-           length > 0) {
+    for (;;) {
+        err = process_services(view->server, node_view_deadline(), position, &position, rows, sizeof rows, &length);
+        if (err || length <= 0)
+            break;
         for (uint32_t i = 0; i < length / sizeof rows[0]; i++) {
             if (j)
                 service_json(j, &rows[i]);

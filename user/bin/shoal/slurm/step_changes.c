@@ -53,7 +53,9 @@ void step_changes_await(struct step_changes *c, uint64_t deadline)
         c->is_open = true;
         return;
     }
-    err_t err = c->queue < 0 ? E_NOT_SUPPORTED : take_events(c->queue);
+    err_t err = E_NOT_SUPPORTED;
+    if (c->queue >= 0)
+        err = take_events(c->queue);
     if (err == E_AGAIN) {
         const uint64_t now = os_deadline_ms(0), left_ms = now < deadline ? (deadline - now) / 1000000 + 1 : 0;
         (void)poll(&(struct pollfd){.fd = c->queue, .events = POLLIN}, 1, (int)MIN(left_ms, INT_MAX));

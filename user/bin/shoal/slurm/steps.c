@@ -19,9 +19,12 @@ err_t slurm_names_of(uint32_t node, handle_t *names_out)
     static err_t errors[CLUSTER_NODES_MAX + 1];
     handle_t service;
     ASSERT(node <= CLUSTER_NODES_MAX);
-    if (!names[node] && !errors[node] && !(errors[node] = node_processes(node, &service))) {
-        errors[node] = process_names(service, os_deadline_ms(CALL_MS), &names[node]);
-        os_handle_close(service);
+    if (!names[node] && !errors[node]) {
+        errors[node] = node_processes(node, &service);
+        if (!errors[node]) {
+            errors[node] = process_names(service, os_deadline_ms(CALL_MS), &names[node]);
+            os_handle_close(service);
+        }
     }
     *names_out = names[node];
     return errors[node];
@@ -37,7 +40,9 @@ err_t slurm_open_steps(uint32_t node, const char *scratch, uint32_t flags, struc
         *changes_out = (struct step_changes){.names = names, .is_local = !node};
         snprintf(changes_out->path, sizeof changes_out->path, "%s/" STEP_TABLE_NAME, scratch);
     }
-    return err ? err : step_table_open(t, names, scratch, flags);
+    if (err)
+        return err;
+    return step_table_open(t, names, scratch, flags);
 }
 
 const char *slurm_scratch_of(const struct task_row *task, bool is_movable)
@@ -226,8 +231,14 @@ static err_t post(const struct slurm_row *row, struct step_slot *slot, uint32_t 
 {
     struct step_table t;
     err_t err = open_table(row, OPEN_WRITE, &t, NULL);
-    if (!err && !(err = step_table_guard(&t, true)) && !(err = step_table_each(&t, find_step, slot)))
-        err = slot->record.magic ? step_table_signal(&t, slot, number, STEP_ALL_TASKS) : E_NO_ENTRY;
+    if (!err)
+        err = step_table_guard(&t, true);
+    if (!err)
+        err = step_table_each(&t, find_step, slot);
+    if (!err && !slot->record.magic)
+        err = E_NO_ENTRY;
+    if (!err)
+        err = step_table_signal(&t, slot, number, STEP_ALL_TASKS);
     step_table_close(&t);
     return err;
 }

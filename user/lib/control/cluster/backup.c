@@ -54,5 +54,7 @@ err_t control_backup_write(struct control *c, const struct control_backup *backu
     }
     if (err == E_COMPACTED)
         return control_fail(c, E_CONFLICT, "another backup began on this node, or the output stalled for a minute");
-    return err ? control_fail(c, err, "%s", control_error_text(c->cluster, err, text)) : E_OK;
+    if (err)
+        return control_fail(c, err, "%s", control_error_text(c->cluster, err, text));
+    return E_OK;
 }

@@ -1,6 +1,7 @@
 /* The nodes, their versions, and changes of membership. */
 #include "../private.h"
 
+#include <base/try.h>
 #include <control/cluster.h>
 #include <control/health.h>
 #include <control/storage.h>
@@ -77,7 +78,9 @@ const char *control_version_text(const struct cluster_version *row, char text[CO
 static err_t cluster_result(struct control *c, const char *subject, err_t err)
 {
     char text[CONTROL_TEXT_BYTES];
-    return err ? control_fail(c, err, "%s: %s", subject, control_error_text(c->cluster, err, text)) : E_OK;
+    if (err)
+        return control_fail(c, err, "%s: %s", subject, control_error_text(c->cluster, err, text));
+    return E_OK;
 }
 
 err_t control_nodes_write(struct control *c, struct json *j, enum control_dialect dialect, const struct node_set *only)
@@ -87,7 +90,9 @@ err_t control_nodes_write(struct control *c, struct json *j, enum control_dialec
     struct cluster_status status;
     char version[CONTROL_VERSION_BYTES];
     err_t err = shoal_cluster_status(c->cluster, c->deadline, &status);
-    if (err || (err = control_nodes_read(c->cluster, c->deadline, &list))) {
+    if (!err)
+        err = control_nodes_read(c->cluster, c->deadline, &list);
+    if (err) {
         free(list.rows);
         return cluster_result(c, "the cluster service does not answer", err);
     }
@@ -136,8 +141,8 @@ err_t control_node_change(struct control *c, const char *word, enum cluster_memb
                           char message_out[CONTROL_TEXT_BYTES])
 {
     uint32_t node;
-    err_t err = control_node_find(c, word, &node);
-    if (!err && (action == CLUSTER_MEMBERS_DRAIN || action == CLUSTER_MEMBERS_REMOVE))
-        err = control_storage_release(c, node, action == CLUSTER_MEMBERS_DRAIN ? FS_DEPART_DRAIN : FS_DEPART_REMOVE);
-    return err ? err : control_node_change_unchecked(c, node, action, message_out);
+    TRY(control_node_find(c, word, &node));
+    if (action == CLUSTER_MEMBERS_DRAIN || action == CLUSTER_MEMBERS_REMOVE)
+        TRY(control_storage_release(c, node, action == CLUSTER_MEMBERS_DRAIN ? FS_DEPART_DRAIN : FS_DEPART_REMOVE));
+    return control_node_change_unchecked(c, node, action, message_out);
 }

@@ -80,7 +80,9 @@ err_t control_storage_await_drain(struct control *c, uint32_t node, uint64_t dea
     err_t err = ask(c, &d, LATER_ASK_MS);
     if (!err)
         err = await_verdict(c, &d, FS_DEPARTURE_READY, deadline);
-    return err == E_TIMED_OUT ? control_fail(c, err, "/data still needs node %u", node) : err;
+    if (err != E_TIMED_OUT)
+        return err;
+    return control_fail(c, err, "/data still needs node %u", node);
 }
 
 /* A removed node no longer answers, so its data is copied while it is only drained. */
@@ -90,15 +92,22 @@ static err_t copy_before_removal(struct control *c, struct departure *d)
     err_t err = await_verdict(c, d, FS_DEPARTURE_MOVING, c->deadline);
     if (!err && d->verdict == FS_DEPARTURE_MOVING) {
         err = control_node_change_unchecked(c, d->node, CLUSTER_MEMBERS_DRAIN, message);
-        if (!err && (err = await_verdict(c, d, FS_DEPARTURE_READY, c->deadline)))
-            control_warn(c, "node %u stays drained; `nodes undrain %u` ends that", d->node, d->node);
+        if (!err) {
+            err = await_verdict(c, d, FS_DEPARTURE_READY, c->deadline);
+            if (err)
+                control_warn(c, "node %u stays drained; `nodes undrain %u` ends that", d->node, d->node);
+        }
     }
-    return err == E_TIMED_OUT ? control_fail(c, E_CONFLICT, "/data still needs node %u", d->node) : err;
+    if (err != E_TIMED_OUT)
+        return err;
+    return control_fail(c, E_CONFLICT, "/data still needs node %u", d->node);
 }
 
 err_t control_storage_release(struct control *c, uint32_t node, enum fs_depart how)
 {
     struct departure d = {.node = node, .how = how};
     err_t err = ask(c, &d, FIRST_ASK_MS);
-    return err || how == FS_DEPART_DRAIN ? err : copy_before_removal(c, &d);
+    if (err || how == FS_DEPART_DRAIN)
+        return err;
+    return copy_before_removal(c, &d);
 }

@@ -90,7 +90,9 @@ err_t control_node_disks_write(struct control *c, struct json *j, uint32_t node)
 static err_t ask_for_disks(struct control *c, uint32_t index, void *all)
 {
     const err_t err = read_disks(c, (struct node_disks *)all + index);
-    return err == E_NO_MEMORY ? control_fail(c, err, "out of memory") : E_OK;
+    if (err == E_NO_MEMORY)
+        return control_fail(c, err, "out of memory");
+    return E_OK;
 }
 
 static err_t gather_disks(struct control *c, struct json *j, const struct node_set *asked)
@@ -121,5 +123,7 @@ err_t control_disks_write(struct control *c, struct json *j, const struct node_s
         if (n->state == CONTROL_NODE_UP && (!only || node_set_has(only, n->node)))
             node_set_add(&asked, n->node);
     free(list.rows);
-    return err == E_NO_MEMORY ? control_fail(c, err, "out of memory") : gather_disks(c, j, &asked);
+    if (err == E_NO_MEMORY)
+        return control_fail(c, err, "out of memory");
+    return gather_disks(c, j, &asked);
 }

@@ -45,7 +45,9 @@ static err_t advance(struct control *c, uint32_t index, void *context)
     if (err)
         return control_fail(c, E_CONFLICT, "cannot ask %s to save its tasks: %s", name, os_error_text(err));
     round->remaining += count;
-    return refusal[0] ? control_fail(c, E_CONFLICT, "%s: %s", name, refusal) : E_OK;
+    if (refusal[0])
+        return control_fail(c, E_CONFLICT, "%s: %s", name, refusal);
+    return E_OK;
 }
 
 static err_t cancel(struct control *c, uint32_t index, void *context)

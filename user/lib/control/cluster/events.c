@@ -53,7 +53,8 @@ static err_t find_newest(handle_t cluster, struct page *p, uint64_t *number_out)
     *number_out = 0;
     for (uint32_t slot = 0; !err && slot < PAGES; slot++) {
         err = page_read(cluster, slot, p);
-        *number_out = p->number > *number_out ? p->number : *number_out;
+        if (p->number > *number_out)
+            *number_out = p->number;
     }
     return err;
 }
@@ -105,7 +106,8 @@ void control_event_report(handle_t cluster, const char *actor, uint32_t node, co
 {
     char who[NODE_RECORD_ACTOR_MAX + 1], what[NODE_RECORD_TEXT_MAX + 1];
     handle_t server;
-    actor = actor ? actor : getenv(ACTOR_VARIABLE);
+    if (!actor)
+        actor = getenv(ACTOR_VARIABLE);
     put_field(who, actor ? actor : ACTOR_CONSOLE, NODE_RECORD_ACTOR_MAX, 0);
     put_field(what, text, NODE_RECORD_TEXT_MAX, 0);
     if (!cluster || cluster_node_service(cluster, os_deadline_ms(REPORT_MS), 0, NODE_OFFER, &server))
@@ -168,7 +170,10 @@ static void visit_page(struct control *c, struct page *p, uint32_t offset, struc
 {
     struct control_event event;
     char *line = p->text + (offset > p->start && offset <= p->bytes ? offset : p->start);
-    for (char *end; (end = strchr(line, '\n')); line = end + 1) {
+    for (char *end;; line = end + 1) {
+        end = strchr(line, '\n');
+        if (!end)
+            break;
         *end = 0;
         if (!decode(line, &event)) {
             control_warn(c, "an event has a format that this release cannot read");
@@ -202,7 +207,10 @@ err_t control_events_each(struct control *c, struct control_event_cursor *cursor
         err = find_oldest(c, &p, &cursor->page);
         cursor->earlier_expired = cursor->page > 1;
     }
-    while (!err && !(err = page_read(c->cluster, cursor->page, &p))) {
+    while (!err) {
+        err = page_read(c->cluster, cursor->page, &p);
+        if (err)
+            break;
         if (p.number > cursor->page)
             control_warn(c, "some events were overwritten before they were read");
         if (p.number == cursor->page) {
@@ -210,14 +218,19 @@ err_t control_events_each(struct control *c, struct control_event_cursor *cursor
             cursor->offset = p.bytes;
             if (!is_closed(&p))
                 break;
-        } else if (newest <= cursor->page && ((err = find_newest(c->cluster, &p, &newest)) || newest <= cursor->page)) {
-            break;
+        } else if (newest <= cursor->page) {
+            err = find_newest(c->cluster, &p, &newest);
+            if (err || newest <= cursor->page) {
+                break;
+            }
         }
         cursor->page++;
         cursor->offset = 0;
     }
     free(nodes.rows);
-    return err ? control_fail(c, err, "%s", control_error_text(c->cluster, err, text)) : E_OK;
+    if (err)
+        return control_fail(c, err, "%s", control_error_text(c->cluster, err, text));
+    return E_OK;
 }
 
 void control_event_json(const struct control_event *event, void *json)

@@ -37,7 +37,9 @@ static err_t add_member(handle_t cluster, uint32_t id, const char *member, struc
         if (groups->at[i].id == id)
             return append_member(&groups->at[i], member);
     err_t err = os_group_name(cluster, id, group.name);
-    if (err || (err = append_group(groups, &group)))
+    if (!err)
+        err = append_group(groups, &group);
+    if (err)
         return err == E_NOT_FOUND ? E_OK : err;
     return append_member(&groups->at[groups->count - 1], member);
 }
@@ -75,7 +77,9 @@ static err_t add_listed_group(handle_t cluster, const char *name, struct control
         group.has_site_gid = true;
         group.site_gid = site.gid;
     }
-    return err ? err : append_group(groups, &group);
+    if (err)
+        return err;
+    return append_group(groups, &group);
 }
 
 static err_t add_listed_account(handle_t cluster, const char *number, struct control_groups *groups)
@@ -90,9 +94,13 @@ static err_t add_each(handle_t cluster, const char *prefix,
     struct shoal_keys keys;
     struct shoal_key key;
     err_t err = shoal_keys_begin(&keys, cluster, prefix);
-    while (!err && !(err = shoal_keys_next(&keys, shoal_in_ms(LIST_MS), &key))) {
+    while (!err) {
+        err = shoal_keys_next(&keys, shoal_in_ms(LIST_MS), &key);
+        if (err)
+            break;
         err = add(cluster, key.name + strlen(prefix), groups);
-        err = err == E_NOT_FOUND ? E_OK : err;
+        if (err == E_NOT_FOUND)
+            err = E_OK;
     }
     return err == E_NOT_FOUND ? E_OK : err;
 }

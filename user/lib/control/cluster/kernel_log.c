@@ -53,7 +53,9 @@ static err_t write_log(struct control *c, handle_t service, const struct filter 
     }
     write_lines(text, used, f, out);
     free(text);
-    return err ? control_fail(c, err, "cannot read the log: %s", control_error_text(c->cluster, err, words)) : E_OK;
+    if (err)
+        return control_fail(c, err, "cannot read the log: %s", control_error_text(c->cluster, err, words));
+    return E_OK;
 }
 
 /* A process id also names its node. 0: this node. */
@@ -67,7 +69,9 @@ static err_t select_lines(struct control *c, const char *node, const char *filte
         snprintf(f->labels[1], sizeof f->labels[1], "', label %u:", PROCESS_ID_SERIAL(id) | LABEL_USER_ROLE);
         *node_out = PROCESS_ID_NODE(id);
     }
-    return node && !*node_out ? control_node_find(c, node, node_out) : E_OK;
+    if (node && !*node_out)
+        return control_node_find(c, node, node_out);
+    return E_OK;
 }
 
 static void write_kept(const struct control_lines *lines, const char *why, const struct filter *f, FILE *out)

@@ -132,7 +132,9 @@ err_t control_lines_newest(struct control *c, uint32_t node, struct control_line
         (void)control_ask_each(c, s.nodes.count, take_if_newer, &s);
     }
     free(s.nodes.rows);
-    return out->time_ms ? E_OK : control_fail(c, E_NOT_FOUND, "no lines of node %u were kept", node);
+    if (out->time_ms)
+        return E_OK;
+    return control_fail(c, E_NOT_FOUND, "no lines of node %u were kept", node);
 }
 
 /* ---- names ---- */
@@ -158,5 +160,7 @@ err_t control_node_rename(struct control *c, uint32_t node, const char *name)
         return control_fail(c, E_CONFLICT, "renaming needs format level 4; run `upgrade finalize`");
     if (err == E_NOT_FOUND)
         return control_fail(c, err, "%u: there is no such node; `nodes` lists them", node);
-    return err ? control_fail(c, err, "%u: %s", node, control_error_text(c->cluster, err, text)) : E_OK;
+    if (err)
+        return control_fail(c, err, "%u: %s", node, control_error_text(c->cluster, err, text));
+    return E_OK;
 }

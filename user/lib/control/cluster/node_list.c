@@ -24,9 +24,14 @@ err_t control_nodes_read(handle_t cluster, uint64_t deadline, struct control_nod
     uint32_t position = 0, bytes;
     err_t err;
     list->count = 0;
-    while (!(err = os_nodes_page(cluster, deadline, position, &position, page, sizeof page, &bytes)) && bytes)
-        if ((err = append(list, page, bytes / sizeof *page)))
+    for (;;) {
+        err = os_nodes_page(cluster, deadline, position, &position, page, sizeof page, &bytes);
+        if (err || !bytes)
             break;
+        err = append(list, page, bytes / sizeof *page);
+        if (err)
+            break;
+    }
     if (err)
         list->count = 0;
     return err;
@@ -96,22 +101,29 @@ static err_t add_word(struct control *c, const char *word, struct control_nodes 
         node_set_add(set, node);
     if (err != E_NOT_FOUND || !is_range(word, &first, &last))
         return err;
-    if (!list->count && (err = control_nodes_read(c->cluster, c->deadline, list)))
-        return control_fail(c, err, "cannot list the nodes: %s", control_error_text(c->cluster, err, text));
+    if (!list->count) {
+        err = control_nodes_read(c->cluster, c->deadline, list);
+        if (err)
+            return control_fail(c, err, "cannot list the nodes: %s", control_error_text(c->cluster, err, text));
+    }
     for (const struct cluster_node *n = list->rows; n < list->rows + list->count; n++) {
         if (n->node >= first && n->node <= last && n->state != CONTROL_NODE_REMOVED) {
             node_set_add(set, n->node);
             found++;
         }
     }
-    return found ? E_OK : control_fail(c, E_NOT_FOUND, "%s: no member is in this range; `nodes` lists them", word);
+    if (found)
+        return E_OK;
+    return control_fail(c, E_NOT_FOUND, "%s: no member is in this range; `nodes` lists them", word);
 }
 
 err_t control_node_set_parse(struct control *c, const char *text, struct node_set *set)
 {
     struct control_nodes list = {0};
     char *copy = strdup(text), *rest = copy;
-    err_t err = copy ? E_OK : control_fail(c, E_NO_MEMORY, "out of memory");
+    err_t err = E_OK;
+    if (!copy)
+        err = control_fail(c, E_NO_MEMORY, "out of memory");
     while (!err && rest)
         err = add_word(c, strsep(&rest, ","), &list, set);
     free(copy);

@@ -9,6 +9,7 @@
 #include "../private.h"
 
 #include <base/levels.h>
+#include <base/try.h>
 #include <control/cluster.h>
 #include <control/node.h>
 #include <control/power.h>
@@ -130,7 +131,8 @@ static err_t judge_voters(struct control *c, struct survey *s, uint32_t node)
     }
     call_roll(c, s, &others);
     EACH_NODE_OF (other, &others)
-        left += !node_set_has(&s->away, other) && !control_nodes_find(&s->nodes, other)->log_failing;
+        if (!node_set_has(&s->away, other) && !control_nodes_find(&s->nodes, other)->log_failing)
+            left++;
     if (left > voters / 2)
         return E_OK;
     return control_fail(c, E_CONFLICT, "without node %u, only %u of %u voters are up and the cluster stops", node, left,
@@ -217,7 +219,9 @@ static err_t check(struct control *c, struct survey *s, const struct control_pow
     if (!is_at_stake(s, p))
         return E_OK;
     const uint32_t node = row_if_up(s, p->node)->node;
-    return p->is_lenient ? judge_leniently(c, s, node) : judge(c, s, node);
+    if (p->is_lenient)
+        return judge_leniently(c, s, node);
+    return judge(c, s, node);
 }
 
 /* ---- turns ---- */
@@ -227,7 +231,8 @@ static bool may_have_quorum(const struct survey *s)
     uint32_t voters = 0, up = 0;
     for (const struct cluster_node *n = s->nodes.rows; n < s->nodes.rows + s->nodes.count; n++) {
         voters += n->voter;
-        up += n->voter && n->state == CONTROL_NODE_UP && !n->log_failing;
+        if (n->voter && n->state == CONTROL_NODE_UP && !n->log_failing)
+            up++;
     }
     return up > voters / 2;
 }
@@ -280,8 +285,9 @@ static err_t evacuate_all(struct control *c, const struct survey *s)
 static err_t evacuate_and_check(struct control *c, struct survey *s, const struct control_power *p)
 {
     err_t err = check(c, s, p);
-    if (err || p->is_drained || (p->node && !row_if_up(s, p->node)) || (err = evacuation_run(c, &p->node, 1)))
+    if (err || p->is_drained || (p->node && !row_if_up(s, p->node)))
         return err;
+    TRY(evacuation_run(c, &p->node, 1));
     err = check(c, s, p);
     if (!err && !p->is_lenient && is_at_stake(s, p))
         err = control_storage_keep(c, row_if_up(s, p->node)->node);
@@ -295,8 +301,11 @@ static err_t prepare(struct control *c, struct survey *s, struct control_power *
     err_t err = E_OK;
     if (!s->status.node) /* it has never joined, so it has no tasks and reaches nobody */
         return E_OK;
-    if (p->how == CLUSTER_POWER_OFF_ALL)
-        return p->force ? E_OK : evacuate_all(c, s);
+    if (p->how == CLUSTER_POWER_OFF_ALL) {
+        if (p->force)
+            return E_OK;
+        return evacuate_all(c, s);
+    }
     if (!p->force) {
         take_turn(c, s, p);
         err = evacuate_and_check(c, s, p);
@@ -338,5 +347,7 @@ err_t control_node_power(struct control *c, uint32_t node, enum cluster_power ho
         return control_fail(c, E_CONFLICT, "node %u runs an older release; run the command on that node", node);
     if (err == E_NOT_DELIVERED)
         return control_fail(c, err, "node %u is down, cut off or no member; see `nodes`", node);
-    return err ? control_fail(c, err, "%s", control_error_text(c->cluster, err, text)) : E_OK;
+    if (err)
+        return control_fail(c, err, "%s", control_error_text(c->cluster, err, text));
+    return E_OK;
 }

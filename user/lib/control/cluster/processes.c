@@ -2,6 +2,7 @@
 #include "../private.h"
 
 #include <abi/signal.h>
+#include <base/try.h>
 #include <control/nodes.h>
 #include <control/processes.h>
 #include <idl/process.h>
@@ -72,7 +73,9 @@ err_t control_process_service(struct control *c, uint32_t node, handle_t *servic
 {
     if (!node || own_status(c).node == node)
         return os_spawn_service(deadline_in(c, NODE_MS), service_out);
-    return c->cluster ? os_node_processes(c->cluster, deadline_in(c, NODE_MS), node, service_out) : E_NOT_SUPPORTED;
+    if (!c->cluster)
+        return E_NOT_SUPPORTED;
+    return os_node_processes(c->cluster, deadline_in(c, NODE_MS), node, service_out);
 }
 
 const char *control_node_error_text(struct control *c, uint32_t node, err_t err, char text[CONTROL_TEXT_BYTES])
@@ -131,7 +134,9 @@ err_t control_processes_each(struct control *c, const struct control_process_que
             query->silent(m->node, m, query->context);
     }
     free(members.rows);
-    err_t err = is_member ? E_OK : list_node(c, self, query);
+    err_t err = E_OK;
+    if (!is_member)
+        err = list_node(c, self, query);
     if (err)
         query->silent(self, NULL, query->context);
     return err;
@@ -178,13 +183,13 @@ err_t control_processes_write(struct control *c, struct json *j, bool servers)
 static err_t send_signal(struct control *c, uint64_t id, uint32_t signal)
 {
     handle_t service;
-    err_t err = control_process_service(c, PROCESS_ID_NODE(id), &service);
-    if (err)
-        return err;
+    TRY(control_process_service(c, PROCESS_ID_NODE(id), &service));
     bool possible = PROCESS_ID_SERIAL(id) > 0 && PROCESS_ID_SERIAL(id) < PID_SERIALS;
-    err = possible
-              ? process_signal(service, deadline_in(c, NODE_MS), pid_of_process(id), signal, SIGNAL_DETAIL(getpid(), 0))
-              : E_NOT_FOUND;
+    err_t err;
+    if (possible)
+        err = process_signal(service, deadline_in(c, NODE_MS), pid_of_process(id), signal, SIGNAL_DETAIL(getpid(), 0));
+    else
+        err = E_NOT_FOUND;
     if (err == E_BAD_SYSCALL && (signal == SIGTERM || signal == SIGKILL)) /* a node that runs an older release */
         err = process_kill(service, deadline_in(c, NODE_MS), id, signal);
     os_handle_close(service);

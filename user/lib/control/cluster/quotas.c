@@ -44,7 +44,9 @@ err_t control_space_each(struct control *c, bool of_groups, control_space_visito
         return control_fail(c, E_NOT_DELIVERED, "the stores are still counting their files; try again later");
     if (err == E_IO)
         return control_fail(c, err, "too many stores are down or run an earlier release; see `fs status`");
-    return err ? control_fail(c, err, "%s", control_storage_error_text(err)) : E_OK;
+    if (err)
+        return control_fail(c, err, "%s", control_storage_error_text(err));
+    return E_OK;
 }
 
 const char *control_space_role_text(uint32_t user)

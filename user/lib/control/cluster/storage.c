@@ -82,7 +82,9 @@ err_t control_storage_read(struct control *c, struct control_storage *out)
         return control_fail(c, E_NOT_DELIVERED, "the file server is not running; see `service`");
     err_t err = fetch(server, c->deadline, out);
     os_handle_close(server);
-    return err ? control_fail(c, err, "%s", control_storage_error_text(err)) : E_OK;
+    if (err)
+        return control_fail(c, err, "%s", control_storage_error_text(err));
+    return E_OK;
 }
 
 const char *control_storage_warning(void)

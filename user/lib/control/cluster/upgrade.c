@@ -55,7 +55,8 @@ err_t control_upgrade_finalize(struct control *c, struct control_versions *v)
             return E_OK;
         if (err == E_BUSY && own)
             return explain_refusal(c, v, own->level);
-        err = err ? err : E_UNKNOWN;
+        if (!err)
+            err = E_UNKNOWN;
         if (err == E_NO_RIGHT || os_deadline_ms(0) >= deadline)
             return control_fail(c, err, "%s", control_error_text(c->cluster, err, text));
     }

@@ -4,6 +4,7 @@
 
 #include <abi/roles.h>
 #include <abi/system_keys.h>
+#include <base/try.h>
 #include <control/images.h>
 #include <os/log.h>
 
@@ -49,16 +50,17 @@ static err_t check_name(struct control *c, enum control_image_scope scope, const
     if (!image_name_is_valid(name))
         return control_fail(c, E_INVALID, "%.70s is not the name of an image; `image list` shows them", name);
     const int error = image_resolve(scope == CONTROL_IMAGE_OWN ? callers_account(c) : OWNER_ADMIN, name, hash, NULL);
-    return error ? control_fail(c, E_NOT_FOUND, "%s: %s", name, image_store_error(error)) : E_OK;
+    if (error)
+        return control_fail(c, E_NOT_FOUND, "%s: %s", name, image_store_error(error));
+    return E_OK;
 }
 
 err_t control_image_set_default(struct control *c, enum control_image_scope scope, const char *name)
 {
     char key[KEY_BYTES];
-    err_t err = name ? check_name(c, scope, name) : E_OK;
-    if (err)
-        return err;
-    err = key_of(c, scope, key);
+    if (name)
+        TRY(check_name(c, scope, name));
+    err_t err = key_of(c, scope, key);
     if (!err && name)
         err = cluster_put(c->cluster, deadline_in(c, CALL_MS), UINT64_MAX, key, name, (uint32_t)strlen(name), NULL);
     else if (!err)

@@ -110,8 +110,11 @@ err_t control_images_each(struct control *c, control_image_visit *visit, void *c
     struct listing listing = {0};
     struct group_list groups;
     int error = image_each(OWNER_ADMIN, collect, &listing);
-    if (!error && (listing.store = callers_account(c)))
-        error = image_each(listing.store, collect, &listing);
+    if (!error) {
+        listing.store = callers_account(c);
+        if (listing.store)
+            error = image_each(listing.store, collect, &listing);
+    }
     image_group_stores(listing.store, &groups);
     for (uint32_t i = 0; !error && i < groups.count; i++)
         error = image_each(listing.store = groups.ids[i], collect, &listing);
@@ -204,10 +207,16 @@ static bool is_needed(const char *hash, void *context)
     s->hash = hash;
     s->found = false;
     s->is_unnamed |= s->removed && strcmp(hash, s->removed) == 0;
-    err_t err = s->err ? s->err : table_summaries_each(s->control, check_job, s);
+    err_t err;
+    if (s->err)
+        err = s->err;
+    else
+        err = table_summaries_each(s->control, check_job, s);
     if (!s->err && err != E_NOT_FOUND)
         s->err = err;
-    const int error = s->found || s->err ? 0 : history_inputs(&(struct history_position){0}, check_kept_input, s);
+    int error = 0;
+    if (!s->found && !s->err)
+        error = history_inputs(&(struct history_position){0}, check_kept_input, s);
     if (error && error != EBADMSG)
         s->err = control_fail(s->control, E_IO, "cannot read the history of jobs: %s", strerror(error));
     return s->found || s->err;
@@ -239,8 +248,12 @@ static bool is_pinned(const struct search *s)
 static err_t sweep_until_released(struct search *s)
 {
     err_t err;
-    for (uint32_t tries = 1; !(err = sweep(s)) && is_pinned(s) && tries < RELEASE_TRIES; tries++)
+    for (uint32_t tries = 1;; tries++) {
+        err = sweep(s);
+        if (err || !is_pinned(s) || tries >= RELEASE_TRIES)
+            break;
         usleep(RELEASE_PAUSE_US);
+    }
     return err;
 }
 
@@ -263,8 +276,10 @@ err_t control_image_remove(struct control *c, const char *name)
     if (search.store == OWNER_ADMIN && control_image_setting(c, CONTROL_IMAGE_EVERYBODY, everybodys) &&
         strcmp(everybodys, name) == 0)
         return control_fail(c, E_CONFLICT, "%s is the default image; first run `image default --all --unset`", name);
-    if (err || unlink(path) != 0)
-        return err ? err : store_result(c, name, errno);
+    if (err)
+        return err;
+    if (unlink(path) != 0)
+        return store_result(c, name, errno);
     err = sweep_until_released(&search);
     if (err)
         control_warn(c, "%s is removed, but its space is freed later: %s", name, c->error);

@@ -1,5 +1,6 @@
 #include "../private.h"
 
+#include <base/try.h>
 #include <control/allocation.h>
 #include <unistd.h>
 
@@ -45,7 +46,9 @@ static err_t read_ranks(struct control *c, uint64_t job, struct control_allocati
     allocation->job = job;
     allocation->count = 0;
     const err_t err = table_tasks_each(c, job, keep_rank, &r);
-    return r.lacks_memory ? control_fail(c, E_NO_MEMORY, "out of memory") : err;
+    if (!r.lacks_memory)
+        return err;
+    return control_fail(c, E_NO_MEMORY, "out of memory");
 }
 
 static bool all_run(const struct control_allocation *allocation)
@@ -63,8 +66,9 @@ err_t control_allocation_await(struct control *c, uint64_t id, uint64_t deadline
         err_t err = read_ranks(c, id, allocation);
         if (!err && all_run(allocation))
             return E_OK;
-        if ((err && err != E_NOT_FOUND) || (err = control_job_refresh(c, &job, 0)))
+        if (err && err != E_NOT_FOUND)
             return err;
+        TRY(control_job_refresh(c, &job, 0));
         if (job.state >= JOB_STOPPING || job.succeeded || job.failed)
             return control_fail(c, E_CONFLICT, "job %llu has ended%s%s", (unsigned long long)id,
                                 job.reason[0] ? ": " : "", job.reason);

@@ -41,7 +41,9 @@ err_t control_end_foresee(struct control *c, const struct task_row *task, uint32
     }
     if (err == E_NOT_FOUND)
         return control_task_usages_each(c, task->job, keep_end, &(struct end_search){task->allocation, out});
-    return err ? control_fail(c, err, "node %u does not tell how the task has ended", task->node) : E_OK;
+    if (err)
+        return control_fail(c, err, "node %u does not tell how the task has ended", task->node);
+    return E_OK;
 }
 
 /* ---- all tasks of a job. Peaks are read only if one has run out of memory. ---- */
@@ -76,8 +78,11 @@ static void keep_peak_of_attempt(const struct task_attempt *attempt, void *conte
 /* 0: unknown. The tables lose the measurements in a failover, and the history lacks them while /data is full. */
 static uint64_t peak_of(struct causes *all, uint32_t rank)
 {
-    if (!all->peaks && (all->peaks = calloc(all->count + 1, sizeof *all->peaks)))
-        (void)control_task_usages_each(all->control, all->job.row.id, keep_peak_of_task, all);
+    if (!all->peaks) {
+        all->peaks = calloc(all->count + 1, sizeof *all->peaks);
+        if (all->peaks)
+            (void)control_task_usages_each(all->control, all->job.row.id, keep_peak_of_task, all);
+    }
     if (!all->peaks || rank >= all->count)
         return 0;
     if (!all->peaks[rank] && !all->has_history) {

@@ -60,13 +60,16 @@ err_t control_job_exec(struct control *c, const struct job_row *job, struct cont
     char words[JOBS_EXEC_WORDS_MAX];
     size_t bytes = 0;
     err_t err;
-    for (char *const *word = e->words; *word; word++)
-        if ((bytes += strlcpy(words + bytes, *word, sizeof words - bytes) + 1) > sizeof words)
+    for (char *const *word = e->words; *word; word++) {
+        bytes += strlcpy(words + bytes, *word, sizeof words - bytes) + 1;
+        if (bytes > sizeof words)
             return control_fail(c, E_INVALID, "the command exceeds %u bytes; send a script to the input of `sh`",
                                 (unsigned)sizeof words);
+    }
     for (const uint64_t deadline = deadline_in(c, START_MS);; usleep(AGAIN_US)) {
         struct search s = {.rank = e->rank};
-        if ((err = table_tasks_each(c, job->id, consider, &s)) && err != E_NOT_FOUND)
+        err = table_tasks_each(c, job->id, consider, &s);
+        if (err && err != E_NOT_FOUND)
             return err;
         if (!s.found.node)
             return nothing_runs(c, job, e->rank);
@@ -78,7 +81,8 @@ err_t control_job_exec(struct control *c, const struct job_row *job, struct cont
         return control_fail(c, err,
                             "%s: only its owner or an admin, with all of the job's permissions, may run commands in it",
                             job->name);
-    return err ? control_fail(c, E_CONFLICT, "%s: cannot start the command on node %u: %s", job->name, e->node,
-                              refusal_text(err))
-               : E_OK;
+    if (err)
+        return control_fail(c, E_CONFLICT, "%s: cannot start the command on node %u: %s", job->name, e->node,
+                            refusal_text(err));
+    return E_OK;
 }

@@ -1,6 +1,7 @@
 /* Jobs as JSON, for `--json` and for the API. user/servers/access/web/openapi.yaml describes every field. */
 #include "../private.h"
 
+#include <base/try.h>
 #include <control/ends.h>
 #include <control/moves.h>
 #include <control/overdue.h>
@@ -145,7 +146,9 @@ err_t control_jobs_write(struct control *c, struct json *j, const struct control
     if (!err)
         err = list.nodes.err;
     const err_t other = list.overdue.err ? list.overdue.err : list.waits.err;
-    return end_array(j, err ? err : other);
+    if (!err)
+        err = other;
+    return end_array(j, err);
 }
 
 static void task_members(struct control *c, struct json *j, const struct task_row *task)
@@ -301,9 +304,12 @@ err_t control_job_write(struct control *c, struct json *j, const struct job_summ
     struct control_overdue overdue = {0};
     struct node_set nodes;
     const uint32_t overdue_tasks = control_overdue_tasks(c, &overdue, &job->row);
-    err_t err = overdue.err ? overdue.err : control_job_spec(c, job->row.id, &stored);
-    if (err || (err = read_nodes(c, &job->row, &nodes)) || (err = control_ranks_read(c, job, &ranks)))
-        return err;
+    if (overdue.err)
+        TRY(overdue.err);
+    else
+        TRY(control_job_spec(c, job->row.id, &stored));
+    TRY(read_nodes(c, &job->row, &nodes));
+    TRY(control_ranks_read(c, job, &ranks));
     json_object(j, NULL);
     summary_members(j, job, &nodes);
     spec_members(j, &stored.spec);
@@ -350,7 +356,9 @@ err_t control_why_write(struct control *c, struct json *j, const struct job_row 
     fits_json(j, fit);
     wait_members(j, &fit->wait);
     json_array(j, "failures");
-    const err_t err = job->failed ? control_causes_each(c, job, failure_json, &(struct writer){c, j}) : E_OK;
+    err_t err = E_OK;
+    if (job->failed)
+        err = control_causes_each(c, job, failure_json, &(struct writer){c, j});
     json_end(j);
     json_end(j);
     return err;

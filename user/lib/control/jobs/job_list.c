@@ -163,7 +163,9 @@ err_t control_jobs_query(struct control *c, const struct control_job_filter *fil
             filter->state);
     l.query.newest_first = filter->last != 0;
     err_t err = table_summaries_each(c, add_from_tables, &l);
-    int error = !err && needs_history(c, &l) ? merge_history(&l) : 0;
+    int error = 0;
+    if (!err && needs_history(c, &l))
+        error = merge_history(&l);
     while (!err && l.merged < l.tables.count)
         offer(&l, table_row(&l, l.merged++));
     for (size_t i = l.last.count; i-- && !l.out_of_memory;)
@@ -172,5 +174,7 @@ err_t control_jobs_query(struct control *c, const struct control_job_filter *fil
     free(l.last.rows);
     if (err)
         return err;
-    return l.out_of_memory ? control_fail(c, E_NO_MEMORY, "out of memory") : history_result(c, error);
+    if (l.out_of_memory)
+        return control_fail(c, E_NO_MEMORY, "out of memory");
+    return history_result(c, error);
 }

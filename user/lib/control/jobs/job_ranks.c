@@ -2,6 +2,7 @@
  * it is newer than the history. */
 #include "../private.h"
 
+#include <base/try.h>
 #include <jobs/history.h>
 #include <sched/sched.h>
 
@@ -37,9 +38,9 @@ struct task_row control_attempt_row(const struct task_attempt *a)
 static err_t flush(struct control *c, const struct job_summary *job)
 {
     err_t err = job->in_tables ? SCHEDULER_CALL(c, flush) : E_OK;
-    return err == E_IO
-               ? control_fail(c, err, "the history cannot be stored in " STORE_MOUNT " at present; see `fs status`")
-               : err;
+    if (err != E_IO)
+        return err;
+    return control_fail(c, err, "the history cannot be stored in " STORE_MOUNT " at present; see `fs status`");
 }
 
 /* ---- attempts ---- */
@@ -69,14 +70,16 @@ static void visit_once(const struct task_attempt *attempt, void *context)
     if (bytes <= a->seen_bytes)
         bit_assign(a->seen, attempt->allocation, true);
     a->count++;
-    a->succeeded += attempt->outcome == ATTEMPT_SUCCEEDED;
+    if (attempt->outcome == ATTEMPT_SUCCEEDED)
+        a->succeeded++;
     if (a->rank == CONTROL_ALL_RANKS || a->rank == attempt->rank)
         a->visit(attempt, a->context);
 }
 
 static void count_running(const struct task_row *task, void *count)
 {
-    *(uint32_t *)count += task->state == TASK_PLACED || task->state == TASK_RUNNING;
+    if (task->state == TASK_PLACED || task->state == TASK_RUNNING)
+        (*(uint32_t *)count)++;
 }
 
 err_t control_attempts_each(struct control *c, const struct job_summary *job, uint32_t rank,
@@ -87,13 +90,19 @@ err_t control_attempts_each(struct control *c, const struct job_summary *job, ui
     uint32_t running = 0;
     if (rank != CONTROL_ALL_RANKS && rank >= job->row.count && !is_service)
         return control_fail(c, E_INVALID, "%s has no rank %u: it has %u tasks", job->row.name, rank, job->row.count);
-    err_t err = is_service && job->in_tables ? table_tasks_each(c, job->row.id, count_running, &running) : E_OK;
+    err_t err = E_OK;
+    if (is_service && job->in_tables)
+        err = table_tasks_each(c, job->row.id, count_running, &running);
     if (!err || err == E_NOT_FOUND)
         err = flush(c, job);
-    int error = !err || err == E_IO ? history_attempts(job, visit_once, &a) : 0;
+    int error = 0;
+    if (!err || err == E_IO)
+        error = history_attempts(job, visit_once, &a);
     free(a.seen);
-    if (err || error)
-        return err ? err : history_result(c, error);
+    if (err)
+        return err;
+    if (error)
+        return history_result(c, error);
     if (a.succeeded < job->row.succeeded)
         return control_fail(c, E_IO,
                             "the history lacks %u successful attempts: they ended before the upgrade was finalized, "
@@ -171,12 +180,17 @@ static err_t add_history(struct control *c, struct reading *r)
     struct control_ranks *ranks = r->ranks;
     bool shows_all = ranks->rank_count <= SCHED_SMALL_JOB;
     err_t err = flush(c, r->job);
-    int error = !err || err == E_IO ? history_attempts(r->job, note_outcome, r) : 0;
+    int error = 0;
+    if (!err || err == E_IO)
+        error = history_attempts(r->job, note_outcome, r);
     for (uint32_t rank = 0; rank < ranks->rank_count && ranks->count - r->from_tables < CONTROL_RANKS_MAX; rank++)
         if ((shows_all || bit_is_set(ranks->failed, rank)) && !find_rank(ranks->tasks, r->from_tables, rank))
             add_task(&(struct task_row){.rank = rank}, r);
-    if (ranks->count == r->from_tables)
-        return err ? err : history_result(c, error);
+    if (ranks->count == r->from_tables) {
+        if (err)
+            return err;
+        return history_result(c, error);
+    }
     int again = history_attempts(r->job, note_details, r);
     uint32_t kept = r->from_tables;
     for (uint32_t i = kept; i < ranks->count; i++)
@@ -185,7 +199,9 @@ static err_t add_history(struct control *c, struct reading *r)
     ranks->count = kept;
     if (err)
         return err;
-    return history_result(c, error ? error : again);
+    if (!error)
+        error = again;
+    return history_result(c, error);
 }
 
 static void count_failed(struct control_ranks *ranks, uint32_t from_tables)
@@ -202,7 +218,9 @@ err_t control_ranks_read(struct control *c, const struct job_summary *job, struc
 {
     *ranks = (struct control_ranks){.failed = bits_make(job->row.count), .rank_count = job->row.count};
     struct reading r = {.ranks = ranks, .job = job, .out_of_memory = !ranks->failed};
-    err_t err = job->in_tables ? table_tasks_each(c, job->row.id, add_task, &r) : E_NOT_FOUND;
+    err_t err = E_NOT_FOUND;
+    if (job->in_tables)
+        err = table_tasks_each(c, job->row.id, add_task, &r);
     r.from_tables = ranks->count;
     if ((!err || err == E_NOT_FOUND) && !r.out_of_memory) {
         count_failed(ranks, r.from_tables);
@@ -263,10 +281,9 @@ static err_t retry_dependent(struct control *c, struct job_summary *job, uint32_
 {
     static const uint8_t none[JOB_RETRY_RANKS / 8];
     char refusal[JOB_TEXT_MAX + 1] = "";
-    err_t err = SCHEDULER_CALL(c, retry, job->row.id, 0, none, sizeof none, queued_out, refusal);
-    if (!err)
-        err = scheduler_refusal(c, job->row.name, refusal);
-    return err ? err : control_summary_refresh(c, job);
+    TRY(SCHEDULER_CALL(c, retry, job->row.id, 0, none, sizeof none, queued_out, refusal));
+    TRY(scheduler_refusal(c, job->row.name, refusal));
+    return control_summary_refresh(c, job);
 }
 
 err_t control_job_retry(struct control *c, struct job_summary *job, uint32_t *queued_out)
@@ -285,5 +302,7 @@ err_t control_job_retry(struct control *c, struct job_summary *job, uint32_t *qu
         err = control_fail(c, E_IO, "%s: queued %u of %u failed ranks; the history does not name the others",
                            job->row.name, *queued_out, job->row.failed);
     control_ranks_free(&ranks);
-    return err ? err : control_summary_refresh(c, job);
+    if (err)
+        return err;
+    return control_summary_refresh(c, job);
 }

@@ -17,7 +17,9 @@ err_t control_samples_live(struct control *c, uint64_t job, uint32_t rank, uint3
     if (!err && (bytes != sizeof *out || !series_is_valid(out)))
         err = E_BAD_MESSAGE;
     const char *cause = err == E_BAD_SYSCALL ? "it runs an earlier release" : os_error_text(err);
-    return err ? control_fail(c, err, "cannot read the task's usage on node %u: %s", node, cause) : E_OK;
+    if (err)
+        return control_fail(c, err, "cannot read the task's usage on node %u: %s", node, cause);
+    return E_OK;
 }
 
 static void keep_if_running(const struct task_row *task, void *context)
@@ -52,11 +54,15 @@ err_t control_samples_write(struct control *c, struct json *j, const struct job_
     struct usage_series series = {0};
     if (rank >= job->row.count)
         return control_fail(c, E_INVALID, "%s has no rank %u: it has %u tasks", job->row.name, rank, job->row.count);
-    const err_t err = job->row.running ? table_tasks_each(c, job->row.id, keep_if_running, &task) : E_OK;
+    err_t err = E_OK;
+    if (job->row.running)
+        err = table_tasks_each(c, job->row.id, keep_if_running, &task);
     if (err && err != E_NOT_FOUND)
         return err;
     const bool is_live = task.node && control_samples_live(c, job->row.id, rank, task.node, &series) == E_OK;
-    const int error = is_live ? 0 : series_load(job->row.id, job->token, rank, &series);
+    int error = 0;
+    if (!is_live)
+        error = series_load(job->row.id, job->token, rank, &series);
     if (error == ENOENT)
         series = (struct usage_series){.rank = rank, .interval_ms = SERIES_FIRST_MS};
     else if (error)

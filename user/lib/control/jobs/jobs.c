@@ -2,6 +2,7 @@
 #include "../private.h"
 
 #include <abi/roles.h>
+#include <base/try.h>
 #include <control/cluster.h>
 #include <control/queue.h>
 #include <errno.h>
@@ -13,7 +14,9 @@
 err_t history_result(struct control *c, int error)
 {
     const char *cause = error == EBADMSG ? "a part of it is damaged" : strerror(error);
-    return error ? control_fail(c, E_IO, "cannot read the history in " STORE_ROOT ": %s", cause) : E_OK;
+    if (error)
+        return control_fail(c, E_IO, "cannot read the history in " STORE_ROOT ": %s", cause);
+    return E_OK;
 }
 
 /* A scheduler of release 0.2 has no summaries. */
@@ -56,17 +59,24 @@ uint32_t callers_account(const struct control *c)
 {
     char prefix[CLUSTER_PREFIX_MAX + 1];
     uint32_t classes;
-    return cluster_permissions(c->cluster, deadline_in(c, CALL_MS), &classes, prefix) ? os_account()
-                                                                                      : cluster_account(classes);
+    if (cluster_permissions(c->cluster, deadline_in(c, CALL_MS), &classes, prefix))
+        return os_account();
+    return cluster_account(classes);
 }
 
 static err_t find_in_history(struct control *c, uint64_t id, const char *name, struct job_summary *job)
 {
     struct name_search search = {{.name = name, .newest_first = true}, job, id ? 0 : callers_account(c), false};
-    int error = id ? history_find(id, job) : history_search(&search.query, keep_if_named, &search);
+    int error;
+    if (id)
+        error = history_find(id, job);
+    else
+        error = history_search(&search.query, keep_if_named, &search);
     if (error == ENOENT || (!id && !error && !search.found))
         return control_fail(c, E_NOT_FOUND, "the job has been removed from the history");
-    return search.found && error == EBADMSG ? E_OK : history_result(c, error);
+    if (search.found && error == EBADMSG)
+        return E_OK;
+    return history_result(c, error);
 }
 
 static err_t find_summary(struct control *c, uint64_t id, const char *name, struct job_summary *job)
@@ -75,10 +85,12 @@ static err_t find_summary(struct control *c, uint64_t id, const char *name, stru
     uint32_t bytes;
     err_t err = SCHEDULER_CALL(c, summary, id, name, job, sizeof *job, &bytes);
     if (err == E_BAD_SYSCALL) {
-        err = SCHEDULER_CALL(c, find, id, name, &row, sizeof row, &bytes);
-        return err ? err : summarize_row(c, &row, job);
+        TRY(SCHEDULER_CALL(c, find, id, name, &row, sizeof row, &bytes));
+        return summarize_row(c, &row, job);
     }
-    return err == E_NOT_FOUND && c->scheduler ? find_in_history(c, id, name, job) : err;
+    if (err != E_NOT_FOUND || !c->scheduler)
+        return err;
+    return find_in_history(c, id, name, job);
 }
 
 err_t job_lookup(struct control *c, const char *word, struct job_summary *job, bool *is_anothers_out)
@@ -118,8 +130,9 @@ err_t control_job_summary(struct control *c, const char *word, struct job_summar
     struct rival_search search = {job, 0};
     bool is_anothers;
     err_t err = job_lookup(c, word, job, &is_anothers);
-    if (err || !is_anothers || (err = table_summaries_each(c, keep_if_rival, &search)))
+    if (err || !is_anothers)
         return err;
+    TRY(table_summaries_each(c, keep_if_rival, &search));
     if (search.rival)
         return control_fail(c, E_INVALID, "jobs %llu and %llu of different owners are named %s; give an id",
                             (unsigned long long)search.rival, (unsigned long long)job->row.id, word);
@@ -173,18 +186,24 @@ static err_t spec_from_history(struct control *c, uint64_t id, uint8_t **encoded
 {
     struct job_summary job;
     err_t err = find_in_history(c, id, "", &job);
-    int error = err ? 0 : history_spec(&job, encoded, bytes_out);
+    int error = 0;
+    if (!err)
+        error = history_spec(&job, encoded, bytes_out);
     if (error == EACCES)
         return control_fail(c, E_NO_RIGHT, "permission denied: job %llu belongs to another owner",
                             (unsigned long long)id);
-    return err ? err : history_result(c, error);
+    if (err)
+        return err;
+    return history_result(c, error);
 }
 
 static err_t fetch_spec(handle_t scheduler, uint64_t deadline, const struct control *c, uint64_t job,
                         struct control_spec *out, uint32_t *bytes_out)
 {
     const err_t err = scheduler_spec(scheduler, deadline, job, out->encoded, sizeof out->encoded, bytes_out);
-    return err == E_TOO_LONG ? spec_fetch(link_of(c), job, SPEC_CURRENT, &out->allocated, bytes_out) : err;
+    if (err != E_TOO_LONG)
+        return err;
+    return spec_fetch(link_of(c), job, SPEC_CURRENT, &out->allocated, bytes_out);
 }
 
 err_t control_job_spec(struct control *c, uint64_t job, struct control_spec *out)
@@ -223,9 +242,9 @@ err_t control_job_next(struct control *c, uint64_t after, struct job_row *job_ou
 {
     struct job_row rows[SCHEDULER_LIST_ROWS_MAX / sizeof(struct job_row)];
     uint32_t bytes = 0;
-    err_t err = SCHEDULER_CALL(c, list, after, rows, sizeof rows, &bytes);
-    if (err || !bytes)
-        return err ? err : control_fail(c, E_NOT_FOUND, "there are no more jobs");
+    TRY(SCHEDULER_CALL(c, list, after, rows, sizeof rows, &bytes));
+    if (!bytes)
+        return control_fail(c, E_NOT_FOUND, "there are no more jobs");
     *job_out = rows[0];
     return E_OK;
 }
@@ -294,7 +313,9 @@ err_t control_tasks_each(struct control *c, uint64_t job, control_task_visit *vi
 err_t control_job_stop(struct control *c, struct job_row *job)
 {
     err_t err = SCHEDULER_CALL(c, stop, job->id);
-    return err && err != E_NOT_FOUND ? err : control_job_refresh(c, job, 0);
+    if (err && err != E_NOT_FOUND)
+        return err;
+    return control_job_refresh(c, job, 0);
 }
 
 err_t control_job_stop_rank(struct control *c, struct job_row *job, uint32_t rank)
@@ -305,15 +326,18 @@ err_t control_job_stop_rank(struct control *c, struct job_row *job, uint32_t ran
     err_t err = SCHEDULER_CALL(c, stop_rank, job->id, rank, refusal);
     if (!err || err == E_NOT_FOUND)
         err = scheduler_refusal(c, job->name, refusal);
-    return err ? err : control_job_refresh(c, job, 0);
+    if (err)
+        return err;
+    return control_job_refresh(c, job, 0);
 }
 
 err_t control_job_remove(struct control *c, const struct job_row *job)
 {
     char refusal[JOB_TEXT_MAX + 1] = "";
     err_t err = SCHEDULER_CALL(c, remove, job->id, refusal);
-    return err && err != E_NOT_FOUND ? err
-                                     : scheduler_refusal(c, job->name, refusal); /* a repeated call finds nothing */
+    if (err && err != E_NOT_FOUND)
+        return err;
+    return scheduler_refusal(c, job->name, refusal); /* a repeated call finds nothing */
 }
 
 err_t control_node_evict(struct control *c, uint32_t node)
@@ -331,7 +355,9 @@ err_t control_job_scale(struct control *c, struct job_row *job, uint32_t count)
         err = scheduler_refusal(c, job->name, "the job has finished");
     if (!err)
         err = scheduler_refusal(c, job->name, refusal);
-    return err ? err : control_job_refresh(c, job, 0);
+    if (err)
+        return err;
+    return control_job_refresh(c, job, 0);
 }
 
 #define FITS_PER_PAGE  (SCHEDULER_FITS_ROWS_MAX / sizeof(struct job_fit_row))
@@ -345,10 +371,10 @@ static err_t ask_fit(handle_t scheduler, uint64_t deadline, const struct control
     struct job_fit_row *page = fit->rows + fit->count;
     const uint32_t after = fit->count ? page[-1].node : 0, page_bytes = FITS_PER_PAGE * sizeof *page;
     uint32_t bytes = 0;
-    err_t err = spec ? spec_send(link_of(c), spec, message, &bytes) : E_OK;
-    if (err)
-        return err;
-    err = scheduler_fits(scheduler, deadline, job, after, message, bytes, fit->refusal, page, page_bytes, bytes_out);
+    if (spec)
+        TRY(spec_send(link_of(c), spec, message, &bytes));
+    err_t err =
+        scheduler_fits(scheduler, deadline, job, after, message, bytes, fit->refusal, page, page_bytes, bytes_out);
     if (err != E_BAD_SYSCALL || after)
         return err;
     return scheduler_explain(scheduler, deadline, job, message, bytes, fit->refusal, page, page_bytes, bytes_out);
@@ -392,7 +418,9 @@ static err_t ask_nodes(handle_t scheduler, uint64_t deadline, uint32_t after, st
 {
     const uint32_t bytes = NODES_PER_PAGE * sizeof *page;
     const err_t err = scheduler_all_nodes(scheduler, deadline, after, page, bytes, bytes_out);
-    return err == E_BAD_SYSCALL ? scheduler_nodes(scheduler, deadline, after, page, bytes, bytes_out) : err;
+    if (err != E_BAD_SYSCALL)
+        return err;
+    return scheduler_nodes(scheduler, deadline, after, page, bytes, bytes_out);
 }
 
 err_t control_job_nodes(struct control *c, enum job_intent intent, struct control_job_nodes *nodes)
@@ -443,5 +471,7 @@ err_t control_node_label(struct control *c, const char *node, char *const *chang
         if (!err)
             err = scheduler_refusal(c, node, refusal);
     }
-    return err == E_NO_RIGHT ? control_fail(c, err, "permission denied: only an admin can change labels") : err;
+    if (err != E_NO_RIGHT)
+        return err;
+    return control_fail(c, err, "permission denied: only an admin can change labels");
 }

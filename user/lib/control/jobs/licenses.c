@@ -38,7 +38,9 @@ err_t control_license_remove(struct control *c, const char *name)
     for (uint32_t i = 0; i < count; i++)
         if (strcmp(rows[i].name, name) == 0)
             return store_license(c, name, 0, true);
-    return err ? err : control_fail(c, E_NOT_FOUND, "%.70s: no such license; `job licenses` lists them", name);
+    if (err)
+        return err;
+    return control_fail(c, E_NOT_FOUND, "%.70s: no such license; `job licenses` lists them", name);
 }
 
 err_t control_licenses_write(struct control *c, struct json *j)

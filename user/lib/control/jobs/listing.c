@@ -23,7 +23,9 @@ err_t control_job_brief(struct control *c, struct control_briefs *cache, const s
         return E_OK;
     if (job->in_tables && SCHEDULER_CALL(c, briefs, job->row.id - 1, cache->rows, sizeof cache->rows, &cache->bytes))
         cache->bytes = 0;
-    return find_brief(cache, job->row.id, out) ? E_OK : control_job_spec(c, job->row.id, out);
+    if (find_brief(cache, job->row.id, out))
+        return E_OK;
+    return control_job_spec(c, job->row.id, out);
 }
 
 struct queue_walk {
@@ -37,7 +39,8 @@ static bool visit_page(struct queue_walk *w, const uint8_t *page, uint32_t bytes
     union queue_entry entry = {.words = {0}};
     for (uint32_t at = 0, taken; at < bytes; at += taken) {
         struct sched_spec brief;
-        if (!(taken = queue_page_read(page + at, bytes - at, &entry)))
+        taken = queue_page_read(page + at, bytes - at, &entry);
+        if (!taken)
             return false;
         w->after = entry.summary.row.id;
         const bool has_brief = sched_spec_decode(entry.brief, (uint32_t)entry.brief_bytes, &brief);

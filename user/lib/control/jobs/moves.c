@@ -1,4 +1,5 @@
 /* Moving, suspending and resuming tasks, and waiting for the outcome. */
+#include <base/try.h>
 #include <control/cluster.h>
 #include <control/moves.h>
 #include <idl/moves.h>
@@ -27,13 +28,17 @@ static err_t result_of(struct control *c, const struct job_row *job, err_t err, 
     if (err == E_NOT_FOUND || err == E_BAD_SYSCALL) /* only the history has it, or the scheduler is of release 0.2 */
         return scheduler_refusal(c, job->name,
                                  err == E_NOT_FOUND ? "the job has finished" : "it was submitted without --movable");
-    return err ? err : scheduler_refusal(c, job->name, refusal);
+    if (err)
+        return err;
+    return scheduler_refusal(c, job->name, refusal);
 }
 
 static err_t pause_before_deadline(struct control *c, const struct job_row *job, const char *what)
 {
     usleep(POLL_US);
-    return os_deadline_ms(0) < c->deadline ? E_OK : control_fail(c, E_TIMED_OUT, "%s is still %s", job->name, what);
+    if (os_deadline_ms(0) < c->deadline)
+        return E_OK;
+    return control_fail(c, E_TIMED_OUT, "%s is still %s", job->name, what);
 }
 
 /* ---- moving ---- */
@@ -56,10 +61,13 @@ static err_t await_move(struct control *c, const struct job_row *job, uint32_t r
 {
     struct move_row row;
     err_t err;
-    while (!(err = read_rank(c, job->id, rank, &row))) {
+    for (err = read_rank(c, job->id, rank, &row); !err; err = read_rank(c, job->id, rank, &row)) {
         const bool is_settled = row.state == TASK_RUNNING && !row.exact && !row.target;
-        if (row.state == TASK_ENDED)
-            return row.node == node ? E_OK : control_fail(c, E_CONFLICT, "%s: rank %u has ended", job->name, rank);
+        if (row.state == TASK_ENDED) {
+            if (row.node == node)
+                return E_OK;
+            return control_fail(c, E_CONFLICT, "%s: rank %u has ended", job->name, rank);
+        }
         if (is_settled && row.node == node)
             return E_OK;
         if (row.reason[0] && (row.refused || row.exact))
@@ -68,7 +76,8 @@ static err_t await_move(struct control *c, const struct job_row *job, uint32_t r
         if (is_settled)
             return control_fail(c, E_CONFLICT, "%s: rank %u runs on node %u, because node %u could not take it",
                                 job->name, rank, row.node, node);
-        if ((err = pause_before_deadline(c, job, "moving")))
+        err = pause_before_deadline(c, job, "moving");
+        if (err)
             break;
     }
     return err;
@@ -92,13 +101,11 @@ err_t control_job_move(struct control *c, struct job_row *job, const char *node,
         return control_fail(c, E_INVALID, "%s has %u tasks; name the rank to move, with --rank", job->name, job->count);
     if (rank >= job->count)
         return control_fail(c, E_INVALID, "%s has no rank %u: it has %u tasks", job->name, rank, job->count);
-    err_t err = control_node_find(c, node, &number);
-    if (!err)
-        err =
-            result_of(c, job, CALL_ON_SCHEDULER(c, moves_request, job->id, rank, number, how.force, refusal), refusal);
-    if (!err && how.wait)
-        err = await_move(c, job, rank, number);
-    return err ? err : control_job_refresh(c, job, 0);
+    TRY(control_node_find(c, node, &number));
+    TRY(result_of(c, job, CALL_ON_SCHEDULER(c, moves_request, job->id, rank, number, how.force, refusal), refusal));
+    if (how.wait)
+        TRY(await_move(c, job, rank, number));
+    return control_job_refresh(c, job, 0);
 }
 
 /* ---- suspending ---- */
@@ -113,7 +120,8 @@ static void survey_row(const struct move_row *row, void *context)
     struct survey *s = context;
     const bool is_allocated = row->state == TASK_PLACED || row->state == TASK_RUNNING;
     const bool stays = is_allocated && row->refused && !row->exact && row->reason[0];
-    s->trying += is_allocated && !stays;
+    if (is_allocated && !stays)
+        s->trying++;
     if (stays && !s->refused.reason[0])
         s->refused = *row;
 }
@@ -124,23 +132,26 @@ static err_t await_suspension(struct control *c, const struct job_row *job)
         struct survey s = {0};
         bool suspended;
         err_t err = control_moves_each(c, job->id, &suspended, survey_row, &s);
-        if (err || !suspended)
-            return err ? err : control_fail(c, E_CONFLICT, "%s has been resumed", job->name);
+        if (err)
+            return err;
+        if (!suspended)
+            return control_fail(c, E_CONFLICT, "%s has been resumed", job->name);
         if (!s.trying && s.refused.reason[0])
             return control_fail(c, E_CONFLICT, "%s: rank %u runs on until it can be saved: %s", job->name,
                                 s.refused.rank, s.refused.reason);
-        if (!s.trying || (err = pause_before_deadline(c, job, "being suspended")))
+        if (!s.trying)
             return err;
+        TRY(pause_before_deadline(c, job, "being suspended"));
     }
 }
 
 static err_t set_suspended(struct control *c, struct job_row *job, bool suspended, struct control_move how)
 {
     char refusal[JOB_TEXT_MAX + 1] = "";
-    err_t err = result_of(c, job, CALL_ON_SCHEDULER(c, moves_suspend, job->id, suspended, how.force, refusal), refusal);
-    if (!err && how.wait)
-        err = await_suspension(c, job);
-    return err ? err : control_job_refresh(c, job, 0);
+    TRY(result_of(c, job, CALL_ON_SCHEDULER(c, moves_suspend, job->id, suspended, how.force, refusal), refusal));
+    if (how.wait)
+        TRY(await_suspension(c, job));
+    return control_job_refresh(c, job, 0);
 }
 
 err_t control_job_suspend(struct control *c, struct job_row *job, struct control_move how)

@@ -14,7 +14,9 @@ err_t policy_change_result(struct control *c, err_t err, const char *subject, co
         return control_fail(
             c, err,
             "permission denied: only an admin can change partitions and limits, licenses and maintenance windows");
-    return err ? err : scheduler_refusal(c, subject, refusal);
+    if (err)
+        return err;
+    return scheduler_refusal(c, subject, refusal);
 }
 
 err_t policy_list_result(err_t err)
@@ -105,8 +107,11 @@ static err_t read_with_members(struct control *c, uint32_t index, struct control
     p->groups.count = 0;
     err_t err = SCHEDULER_CALL(c, partition_members, index, &p->plan, sizeof p->plan, NULL, &p->members,
                                sizeof p->members, NULL, &p->groups, sizeof p->groups, NULL);
-    if (err == E_BAD_SYSCALL && !(err = read_partition(c, index, &p->plan)))
-        p->members = (struct node_set){{p->plan.row.nodes}};
+    if (err == E_BAD_SYSCALL) {
+        err = read_partition(c, index, &p->plan);
+        if (!err)
+            p->members = (struct node_set){{p->plan.row.nodes}};
+    }
     return err;
 }
 
@@ -115,7 +120,10 @@ err_t control_partitions(struct control *c, struct control_partition **partition
     struct control_partition partition;
     err_t err = E_OK;
     *partitions_out = NULL;
-    for (*count = 0; *count < JOB_PARTITIONS_MAX && !(err = read_with_members(c, *count, &partition)); ++*count) {
+    for (*count = 0; *count < JOB_PARTITIONS_MAX; ++*count) {
+        err = read_with_members(c, *count, &partition);
+        if (err)
+            break;
         struct control_partition *partitions = realloc(*partitions_out, (*count + 1) * sizeof partition);
         if (!partitions)
             return control_fail(c, E_NO_MEMORY, "out of memory");
@@ -198,23 +206,33 @@ static err_t apply_to_partition(struct control *c, const struct control_setting 
         return read_state(c, setting->value, &plan->state);
     if (strcmp(setting->key, "accounts") == 0) {
         row->account_count = 0;
-        return clears ? E_OK : read_accounts(c, setting->value, row);
+        if (clears)
+            return E_OK;
+        return read_accounts(c, setting->value, row);
     }
     if (strcmp(setting->key, "groups") == 0) {
         p->groups.count = 0;
-        return clears ? E_OK : read_groups(c, setting->value, &p->groups);
+        if (clears)
+            return E_OK;
+        return read_groups(c, setting->value, &p->groups);
     }
     if (strcmp(setting->key, "default") == 0) {
         err = read_as(c, "hold", setting, &read);
         row->is_default = read.hold;
     } else if (strcmp(setting->key, "require") == 0) {
-        err = clears ? E_OK : read_as(c, "require", setting, &read);
+        if (clears)
+            err = E_OK;
+        else
+            err = read_as(c, "require", setting, &read);
         if (strlcpy(row->require, clears ? "" : setting->value, sizeof row->require) >= sizeof row->require)
             err = control_fail(c, E_INVALID, "the constraint is too long");
         else if (sched_node_ranges_of(row->require))
             err = control_fail(c, E_INVALID, "a partition's constraint cannot have ranges; use the setting `nodes`");
     } else if (strcmp(setting->key, "time") == 0 || strcmp(setting->key, "max-time") == 0) {
-        err = clears ? E_OK : read_as(c, "timeout", setting, &read);
+        if (clears)
+            err = E_OK;
+        else
+            err = read_as(c, "timeout", setting, &read);
         *(setting->key[0] == 't' ? &row->default_ms : &row->max_ms) = read.timeout_ms;
     } else {
         err = control_fail(
@@ -251,7 +269,9 @@ err_t control_partition_set(struct control *c, const char *name, const struct co
     err_t err = find_partition(c, name, &partition, &exists);
     for (; !err && settings->key; settings++)
         err = apply_to_partition(c, settings, &partition);
-    return err ? err : store_partition(c, &partition);
+    if (err)
+        return err;
+    return store_partition(c, &partition);
 }
 
 err_t control_partition_remove(struct control *c, const char *name)
@@ -261,7 +281,9 @@ err_t control_partition_remove(struct control *c, const char *name)
     const err_t err = find_partition(c, name, &partition, &exists);
     if (!err && !exists)
         return control_fail(c, E_NOT_FOUND, "%s: no such partition; `job partitions` lists them", name);
-    return err ? err : store_plan(c, &partition.plan, true);
+    if (err)
+        return err;
+    return store_plan(c, &partition.plan, true);
 }
 
 static void partition_json(struct control *c, struct json *j, const struct control_partition *partition)
@@ -337,7 +359,9 @@ err_t control_limits_set(struct control *c, const char *owner, const struct cont
     char refusal[JOB_TEXT_MAX + 1] = "";
     uint64_t limits[JOB_LIMITS] = {0};
     uint32_t user = JOB_OWNER_DEFAULT, which = 0;
-    err_t err = strcmp(owner, "default") == 0 ? E_OK : find_owner(c, owner, &user);
+    err_t err = E_OK;
+    if (strcmp(owner, "default") != 0)
+        err = find_owner(c, owner, &user);
     for (; !err && settings->key; settings++) {
         uint32_t limit = 0;
         while (limit < JOB_LIMITS && strcmp(settings->key, limit_names[limit].key) != 0)
@@ -381,7 +405,8 @@ static void add_finished(const struct job_summary *job, void *list)
     if (!owner)
         return;
     owner->finished++;
-    owner->failed += job->row.state == JOB_FAILED;
+    if (job->row.state == JOB_FAILED)
+        owner->failed++;
     owner->used_cpu_ms += job->cpu_ms;
 }
 
@@ -411,7 +436,9 @@ err_t control_owners(struct control *c, bool has_period, uint64_t since_s, struc
         err = control_jobs_query(c, &filter, add_finished, &list);
     *owners_out = list.owners;
     *count_out = list.count;
-    return list.is_out_of_memory ? control_fail(c, E_NO_MEMORY, "out of memory") : err;
+    if (!list.is_out_of_memory)
+        return err;
+    return control_fail(c, E_NO_MEMORY, "out of memory");
 }
 
 static void owner_json(struct json *j, const struct control_owner *owner, bool has_period)

@@ -4,6 +4,7 @@
 #include "../private.h"
 
 #include <abi/move.h>
+#include <base/try.h>
 #include <idl/jobs.h>
 #include <os/log.h>
 #include <sched/indices.h>
@@ -16,7 +17,9 @@ static err_t conclude(struct control *c, struct job_summary *job, err_t err, con
         return scheduler_refusal(c, job->row.name, "the job has finished");
     if (!err)
         err = scheduler_refusal(c, job->row.name, refusal);
-    return err ? err : control_summary_refresh(c, job);
+    if (err)
+        return err;
+    return control_summary_refresh(c, job);
 }
 
 err_t control_job_hold(struct control *c, struct job_summary *job, bool held)
@@ -39,7 +42,9 @@ err_t control_ranks_stop(struct control *c, struct job_row *job, const uint32_t 
         else
             count -= part;
     }
-    return err && err != E_NOT_FOUND ? err : scheduler_refusal(c, job->name, refusal);
+    if (err && err != E_NOT_FOUND)
+        return err;
+    return scheduler_refusal(c, job->name, refusal);
 }
 
 err_t ranks_set_several(struct control *c, struct job_summary *job, const char *ranks, uint32_t which,
@@ -84,8 +89,10 @@ static void add_node(const struct task_row *task, void *context)
         return;
     const bool is_moving =
         task->state == TASK_WAITING ? task->cause == TASK_MOVED : task->flags & (TASK_LEAVING | TASK_RESUMING);
-    search->moving += is_moving;
-    search->started += is_moving || task->state == TASK_RUNNING;
+    if (is_moving)
+        search->moving++;
+    if (is_moving || task->state == TASK_RUNNING)
+        search->started++;
     if (task->state != TASK_WAITING)
         node_set_add(&search->nodes, task->node);
 }
@@ -106,16 +113,17 @@ static err_t find_nodes(struct control *c, const struct job_row *job, uint32_t r
     *search_out = search;
     if (err && err != E_NOT_FOUND)
         return err;
-    return node_set_is_empty(&search.nodes) ? nothing_runs(c, job, rank) : E_OK;
+    if (node_set_is_empty(&search.nodes))
+        return nothing_runs(c, job, rank);
+    return E_OK;
 }
 
 err_t control_job_requeue(struct control *c, struct job_summary *job, uint32_t rank)
 {
     char refusal[JOB_TEXT_MAX + 1] = "";
     struct node_search search;
-    err_t err = find_nodes(c, &job->row, rank, &search);
-    if (err || (err = control_summary_refresh(c, job)))
-        return err;
+    TRY(find_nodes(c, &job->row, rank, &search));
+    TRY(control_summary_refresh(c, job));
     return conclude(c, job, SCHEDULER_CALL(c, requeue, job->row.id, rank, job->allocations, refusal), refusal);
 }
 
@@ -151,7 +159,9 @@ err_t control_job_signal(struct control *c, struct job_summary *job, uint32_t ra
         return control_fail(c, E_CONFLICT,
                             "%s: a task is moving and did not get the signal; any other running tasks got it",
                             job->row.name);
-    return reached ? control_summary_refresh(c, job) : nothing_runs(c, &job->row, rank);
+    if (reached)
+        return control_summary_refresh(c, job);
+    return nothing_runs(c, &job->row, rank);
 }
 
 /* A scheduler of an earlier release does not know. */

@@ -49,7 +49,8 @@ err_t control_stack_readers_start(struct control *c, const struct job_row *job, 
         return err;
     if (node_set_is_empty(&nodes))
         return nothing_runs(c, job, CONTROL_ALL_RANKS);
-    if (!(*readers_out = malloc(node_set_count(&nodes) * sizeof **readers_out)))
+    *readers_out = malloc(node_set_count(&nodes) * sizeof **readers_out);
+    if (!*readers_out)
         return control_fail(c, E_NO_MEMORY, "out of memory");
     *count_out = 0;
     EACH_NODE_OF (node, &nodes) {

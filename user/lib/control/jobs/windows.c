@@ -1,4 +1,5 @@
 /* Maintenance windows. */
+#include <base/try.h>
 #include <control/plans.h>
 
 #include "../private.h"
@@ -26,7 +27,10 @@ err_t control_windows(struct control *c, struct job_window_row **rows_out, uint3
     struct job_window_row row;
     err_t err;
     *rows_out = NULL;
-    for (*count = 0; !(err = read_window(c, *count, &row)); ++*count) {
+    for (*count = 0;; ++*count) {
+        err = read_window(c, *count, &row);
+        if (err)
+            break;
         struct job_window_row *rows = realloc(*rows_out, (*count + 1) * sizeof row);
         if (!rows)
             return control_fail(c, E_NO_MEMORY, "out of memory");
@@ -103,7 +107,10 @@ static err_t apply_settings(struct control *c, const struct control_setting *set
         } else if (strcmp(setting->key, "lead") == 0) {
             err = read_span(c, setting, &row->lead_s);
         } else if (strcmp(setting->key, "end") == 0 || strcmp(setting->key, "duration") == 0) {
-            err = end ? control_fail(c, E_INVALID, "give either an end or a duration, once") : E_OK;
+            if (end)
+                err = control_fail(c, E_INVALID, "give either an end or a duration, once");
+            else
+                err = E_OK;
             end = setting;
         } else {
             err = control_fail(c, E_INVALID, "unknown setting '%.40s': expected nodes, start, end, duration or lead",
@@ -114,7 +121,9 @@ static err_t apply_settings(struct control *c, const struct control_setting *set
         return control_fail(c, E_INVALID, "a maintenance window needs nodes, a start, and an end or a duration");
     if (row->end_s)
         row->end_s = row->start_s + (row->end_s - old_start_s);
-    return !err && end ? apply_end(c, end, row) : err;
+    if (err || !end)
+        return err;
+    return apply_end(c, end, row);
 }
 
 /* ---- changes ---- */
@@ -136,8 +145,8 @@ err_t control_window_set(struct control *c, const char *name, const struct contr
         row = (struct job_window_row){.lead_s = LEAD_DEFAULT_S};
     if (strlcpy(row.name, name, sizeof row.name) >= sizeof row.name)
         return control_fail(c, E_INVALID, "a window's name has up to %u characters", JOB_WINDOW_NAME_MAX);
-    if ((err = apply_settings(c, settings, &row)) || (err = store_window(c, &row, false)))
-        return err;
+    TRY(apply_settings(c, settings, &row));
+    TRY(store_window(c, &row, false));
     if (!find_window(c, name, &row) && row.overrunning)
         control_warn(c, "%u task%s may still run during the window %s; `placements` lists each node's tasks",
                      row.overrunning, row.overrunning == 1 ? "" : "s", name);
@@ -150,7 +159,9 @@ err_t control_window_remove(struct control *c, const char *name)
     const err_t err = find_window(c, name, &row);
     if (err == E_NOT_FOUND)
         return control_fail(c, err, "%.70s: no such window; `job windows` lists them", name);
-    return err ? err : store_window(c, &row, true);
+    if (err)
+        return err;
+    return store_window(c, &row, true);
 }
 
 static void window_json(struct json *j, const struct job_window_row *row)

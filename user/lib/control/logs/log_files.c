@@ -77,9 +77,16 @@ static void choose_ranks(struct reader *r, struct log_files *f)
     f->count = shows_all && !f->stored.spec.allocation ? r->job.row.count : 1;
     if (!f->count || (f->first && f->stored.spec.allocation)) /* only the first rank has the script */
         return;
-    r->out_of_memory |= !(f->ranks = calloc(f->count, sizeof *f->ranks));
-    for (uint32_t stream = 0; stream < STREAMS && r->query->follow; stream++)
-        r->out_of_memory |= f->patterns[stream] && !(f->offsets[stream] = calloc(f->count, sizeof(uint64_t)));
+    f->ranks = calloc(f->count, sizeof *f->ranks);
+    if (!f->ranks)
+        r->out_of_memory = true;
+    for (uint32_t stream = 0; stream < STREAMS && r->query->follow; stream++) {
+        if (!f->patterns[stream])
+            continue;
+        f->offsets[stream] = calloc(f->count, sizeof(uint64_t));
+        if (!f->offsets[stream])
+            r->out_of_memory = true;
+    }
 }
 
 /* The stored log is still worth printing if the history has lost the specification. */
@@ -87,7 +94,9 @@ void log_files_open(struct reader *r)
 {
     struct log_files *f = r->files = calloc(1, sizeof *f);
     r->out_of_memory |= !f;
-    const err_t err = f ? control_job_spec(r->control, r->job.row.id, &f->stored) : E_NO_MEMORY;
+    err_t err = E_NO_MEMORY;
+    if (f)
+        err = control_job_spec(r->control, r->job.row.id, &f->stored);
     r->denied |= err == E_NO_RIGHT && !may_read(r, &f->reader);
     if (err && f && !r->denied)
         tell(r, err != E_NO_RIGHT, "cannot look for output files: %s", r->control->error);
@@ -143,7 +152,8 @@ static uint64_t print_part(struct reader *r, int fd, struct cursor cursor, enum 
     struct log_files *f = r->files;
     const uint32_t source = UINT32_MAX - cursor.rank * STREAMS - stream; /* no allocation has this number */
     for (ssize_t count = 1; count > 0 && cursor.offset < end && !ferror(r->lines.out);) {
-        if ((count = pread(fd, f->buffer, sizeof f->buffer, (off_t)cursor.offset)) < 0)
+        count = pread(fd, f->buffer, sizeof f->buffer, (off_t)cursor.offset);
+        if (count < 0)
             print_gap(r, &cursor, "cannot read its output file: %s", strerror(errno));
         for (ssize_t at = 0; at < count; at += LOG_RUN_MAX)
             print_text(r, &cursor, source, stream, cursor.offset, f->buffer + at,
@@ -260,7 +270,9 @@ err_t log_files_print(struct reader *r)
     struct job_summary job = r->job;
     if (r->denied || r->out_of_memory || !f->ranks)
         return E_OK;
-    err_t err = r->rounds ? control_summary_refresh(r->control, &job) : E_OK;
+    err_t err = E_OK;
+    if (r->rounds)
+        err = control_summary_refresh(r->control, &job);
     for (uint32_t i = 0; i < f->count; i++)
         f->ranks[i].is_active = f->ranks[i].is_unstarted = false;
     if (!err && needs_nodes(f) && (!r->rounds || job.row.count > SCHED_SMALL_JOB))

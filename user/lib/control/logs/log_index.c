@@ -1,6 +1,7 @@
 /* Finds the stored records of a job's output. The index grows with the attempts, not with the records. */
 #include "log_reader.h"
 
+#include <base/try.h>
 #include <errno.h>
 #include <jobs/store.h>
 #include <sys/stat.h>
@@ -41,7 +42,8 @@ static int open_segment(struct reader *r, struct segment *segment)
     if (r->open_files == OPEN_FILES_MAX)
         index_close_files(r);
     segment->file = fopen(segment->path, "r");
-    r->open_files += segment->file != NULL;
+    if (segment->file != NULL)
+        r->open_files++;
     return segment->file ? 0 : errno;
 }
 
@@ -86,9 +88,9 @@ uint32_t index_next_origin(const struct reader *r, uint32_t rank, uint32_t alloc
 static int note_resumption(struct reader *r, struct segment *segment, const struct log_record *record)
 {
     struct log_resumption from;
-    const int error = index_read(r, segment, segment->scanned + (long)sizeof *record, &from, sizeof from);
-    if (error || record->bytes != sizeof from || from.allocation >= record->allocation)
-        return error ? error : EBADMSG;
+    TRY(index_read(r, segment, segment->scanned + (long)sizeof *record, &from, sizeof from));
+    if (record->bytes != sizeof from || from.allocation >= record->allocation)
+        return EBADMSG;
     if (record->allocation >= r->resumption_count) {
         const size_t count = (size_t)record->allocation + record->allocation / 2 + 1;
         struct resumed *all = realloc(r->resumptions, count * sizeof *all);
@@ -106,9 +108,7 @@ static int scan_records(struct reader *r, struct segment *segment, long size)
 {
     size_t recent[RECENT] = {0}; /* by allocation: its extent of this scan, plus 1 */
     for (struct log_record record; size - segment->scanned >= (long)sizeof record;) {
-        int error = index_read(r, segment, segment->scanned, &record, sizeof record);
-        if (error)
-            return error;
+        TRY(index_read(r, segment, segment->scanned, &record, sizeof record));
         if ((record.magic != LOG_FORMAT_1 && record.magic != LOG_FORMAT_2 && record.magic != LOG_LAST &&
              record.magic != LOG_RESUMED) ||
             record.rank >= JOB_TASKS_MAX)
@@ -116,15 +116,16 @@ static int scan_records(struct reader *r, struct segment *segment, long size)
         long end = segment->scanned + (long)sizeof record + record.bytes;
         if (end > size)
             break;
-        if (record.magic == LOG_RESUMED && (error = note_resumption(r, segment, &record)))
-            return error;
+        if (record.magic == LOG_RESUMED)
+            TRY(note_resumption(r, segment, &record));
         size_t *known = &recent[record.allocation % RECENT], before = r->count;
         if (*known && r->extents[*known - 1].allocation == record.allocation)
             r->extents[*known - 1].to = end;
         else
             index_add(
                 r, &(struct extent){record.rank, record.allocation, record.offset, segment, {segment->scanned}, end});
-        *known = r->count > before ? r->count : *known;
+        if (r->count > before)
+            *known = r->count;
         segment->scanned = end;
     }
     return 0;
@@ -141,10 +142,15 @@ static int scan_segment(const char *path, void *context)
     struct segment *segment = segment_at(scan->reader, path);
     struct stat status;
     scan->reader->trimmed |= strcmp(strrchr(path, '/') + 1, STORE_LOG_TRIMMED) == 0;
-    int error = segment ? open_segment(scan->reader, segment) : ENOMEM;
-    if (!error)
-        error =
-            fstat(fileno(segment->file), &status) == 0 ? scan_records(scan->reader, segment, status.st_size) : errno;
+    int error = ENOMEM;
+    if (segment)
+        error = open_segment(scan->reader, segment);
+    if (!error) {
+        if (fstat(fileno(segment->file), &status) == 0)
+            error = scan_records(scan->reader, segment, status.st_size);
+        else
+            error = errno;
+    }
     if (error != ENOENT && !scan->error) /* a writer removes old segments, and an empty one after a failure */
         scan->error = error;
     return 0;
@@ -154,6 +160,6 @@ int index_scan(struct reader *r)
 {
     struct scan scan = {r, 0};
     index_close_files(r); /* an open file may show older data */
-    int error = store_log_segments(r->job.row.id, r->job.token, scan_segment, &scan);
-    return error ? error : scan.error;
+    TRY(store_log_segments(r->job.row.id, r->job.token, scan_segment, &scan));
+    return scan.error;
 }

@@ -24,12 +24,16 @@ static int print_record(struct reader *r, struct cursor *cursor, struct segment 
     for (long end = at + record->bytes; at < end && !error && !ferror(r->lines.out);) {
         struct log_run run = {LOG_STDOUT, end - at < LOG_RUN_MAX ? (uint32_t)(end - at) : LOG_RUN_MAX};
         if (record->magic != LOG_FORMAT_1) {
-            if ((error = index_read(r, segment, at, text, LOG_RUN_HEADER)))
+            error = index_read(r, segment, at, text, LOG_RUN_HEADER);
+            if (error)
                 break;
             run = log_run_read(text);
             at += LOG_RUN_HEADER;
         }
-        error = run.bytes > LOG_RUN_MAX || at + run.bytes > end ? EBADMSG : index_read(r, segment, at, text, run.bytes);
+        if (run.bytes > LOG_RUN_MAX || at + run.bytes > end)
+            error = EBADMSG;
+        else
+            error = index_read(r, segment, at, text, run.bytes);
         if (!error)
             print_text(r, cursor, record->allocation, run.stream, offset, text, run.bytes);
         at += run.bytes;
@@ -43,7 +47,8 @@ static void print_extent(struct reader *r, struct cursor *cursor, struct extent 
     struct log_record record;
     int error = 0;
     for (long at = e.from; at < e.to && !error; at += (long)sizeof record + record.bytes) {
-        if ((error = index_read(r, e.segment, at, &record, sizeof record)))
+        error = index_read(r, e.segment, at, &record, sizeof record);
+        if (error)
             break;
         if (record.allocation != e.allocation || record.magic == LOG_RESUMED)
             continue;
@@ -67,8 +72,10 @@ static uint64_t extent_end(struct reader *r, struct extent e)
     for (long at = e.from; at < e.to && !index_read(r, e.segment, at, &record, sizeof record);
          at += (long)sizeof record + record.bytes) {
         const bool counts = record.allocation == e.allocation && record.magic != LOG_RESUMED;
-        last = counts ? record : last;
-        content = counts ? at + (long)sizeof record : content;
+        if (counts)
+            last = record;
+        if (counts)
+            content = at + (long)sizeof record;
     }
     if (last.magic == LOG_FORMAT_1)
         return last.offset + last.bytes;
@@ -128,7 +135,8 @@ static err_t read_live(struct reader *r, handle_t server, uint32_t allocation, u
     err = jobs_output(server, deadline_in(c, CALL_MS), r->job.row.id, allocation, offset, c->cluster, &l->start,
                       l->runs + LOG_RUN_HEADER, JOBS_OUTPUT_DATA_MAX, &l->bytes);
     l->more = l->bytes > LOG_RUN_MAX;
-    l->bytes = l->more ? LOG_RUN_MAX : l->bytes;
+    if (l->more)
+        l->bytes = LOG_RUN_MAX;
     log_run_write(l->runs, (struct log_run){LOG_STDOUT, l->bytes});
     l->bytes += LOG_RUN_HEADER;
     return err;
@@ -140,7 +148,8 @@ static err_t print_live(struct reader *r, handle_t server, struct cursor *cursor
     for (uint32_t reads = 0; l.more && reads < READS_MAX; reads++) {
         err_t err = read_live(r, server, allocation, cursor->offset, &l);
         bool has_ended = err == E_NOT_FOUND; /* or has not begun; the next round of a follower sees to it */
-        if (has_ended ? !r->query->follow : !err && l.start > cursor->offset)
+        const bool is_due = has_ended ? !r->query->follow : !err && l.start > cursor->offset;
+        if (is_due)
             catch_up(r, cursor, allocation, has_last);
         if (err)
             return has_ended ? E_OK : err;
@@ -236,7 +245,10 @@ static void print_attempt(struct reader *r, size_t first, size_t end, bool is_sh
     struct cursor own = {0}, *cursor = r->query->follow ? follow_cursor(r, last.allocation) : &own;
     bool has_last = false;
     const struct log_resumption cut = resumption_of(r, first);
-    if (!cursor || (cursor->skipped |= !is_shown && !cut.allocation))
+    if (!cursor)
+        return;
+    cursor->skipped |= !is_shown && !cut.allocation;
+    if (cursor->skipped)
         return;
     if (!cut.allocation && index_next_origin(r, last.rank, last.allocation) < last.allocation) { /* it was undone */
         cursor->open = false;
@@ -279,7 +291,9 @@ static err_t print_round(struct reader *r, bool all)
     if (r->sorted)
         memmove(r->extents, r->extents + r->sorted, (r->count -= r->sorted) * sizeof r->extents[0]);
     r->silent_nodes = (struct node_set){0};
-    err_t err = r->job.in_tables ? table_tasks_each(r->control, r->job.row.id, note_task, r) : E_OK;
+    err_t err = E_OK;
+    if (r->job.in_tables)
+        err = table_tasks_each(r->control, r->job.row.id, note_task, r);
     if (err && err != E_NOT_FOUND)
         return err;
     scan(r);
@@ -297,7 +311,9 @@ static err_t print_round(struct reader *r, bool all)
     if (r->denied)
         return control_fail(r->control, E_NO_RIGHT, "permission denied: job %llu belongs to another owner",
                             (unsigned long long)r->job.row.id);
-    return r->out_of_memory ? control_fail(r->control, E_NO_MEMORY, "out of memory") : E_OK;
+    if (r->out_of_memory)
+        return control_fail(r->control, E_NO_MEMORY, "out of memory");
+    return E_OK;
 }
 
 static err_t print_rounds(struct reader *r)
@@ -306,7 +322,8 @@ static err_t print_rounds(struct reader *r)
     if (!err)
         log_files_open(r);
     for (; !err; r->rounds++) {
-        if (!(err = log_files_print(r)))
+        err = log_files_print(r);
+        if (!err)
             err = print_round(r, r->query->all || r->rounds);
         if (err || !r->query->follow || control_job_is_finished(&r->job.row) || fflush(r->lines.out) != 0)
             break;
@@ -327,8 +344,9 @@ struct losses {
 static void count_if_lost(const struct task_attempt *attempt, void *context)
 {
     struct losses *l = context;
-    l->count += attempt->cause == EXIT_NODE_LOST &&
-                index_next_origin(l->reader, attempt->rank, attempt->allocation) > attempt->allocation;
+    if (attempt->cause == EXIT_NODE_LOST &&
+        index_next_origin(l->reader, attempt->rank, attempt->allocation) > attempt->allocation)
+        l->count++;
 }
 
 /* An attempt that was lost and then repeated may have stored nothing. Only the history knows of it. */
@@ -361,5 +379,7 @@ err_t control_job_logs(struct control *c, const struct job_row *job, const struc
     free(r.extents);
     free(r.cursors);
     free(r.resumptions);
-    return err || !r.incomplete ? err : control_fail(c, E_IO, "the output is incomplete");
+    if (err || !r.incomplete)
+        return err;
+    return control_fail(c, E_IO, "the output is incomplete");
 }

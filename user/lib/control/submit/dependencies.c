@@ -32,7 +32,9 @@ static err_t judge_rank(struct control *c, const struct job_summary *job, char t
     if (job->in_tables &&
         (is_flawless || rank >= job->ranks_begun || (tag != SCHED_AFTER && tag != SCHED_AFTER_FAILURE)))
         return E_OK;
-    err_t err = job->in_tables ? table_tasks_each(c, job->row.id, note_row, &past) : E_OK;
+    err_t err = E_OK;
+    if (job->in_tables)
+        err = table_tasks_each(c, job->row.id, note_row, &past);
     if (err || past.has_row)
         return err;
     if (!is_flawless && rank < job->ranks_begun)
@@ -75,7 +77,9 @@ static err_t add(struct control_submission *s, const char *item, struct resoluti
     const char tag = sched_item_tag(item);
     struct sched_dependency d = sched_dependency_of(item);
     char verdict = DEPENDENCY_OPEN;
-    err_t err = strcmp(r->name, d.name) == 0 ? E_OK : find(s->control, d.name, &r->job);
+    err_t err = E_OK;
+    if (strcmp(r->name, d.name) != 0)
+        err = find(s->control, d.name, &r->job);
     struct job_summary job = r->job;
     strlcpy(r->name, d.name, sizeof r->name);
     if (r->is_large && d.rank == SCHED_WHOLE_JOB && is_settled(&job, tag))
@@ -108,9 +112,13 @@ err_t dependencies_resolve(struct control_submission *s, const struct sched_spec
         return control_fail(s->control, E_NO_MEMORY, "out of memory");
     r->is_large = !sched_spec_is_small(source);
     err_t err = E_OK;
-    for (const char *item = NULL; !err && (item = sched_dependency_next(source, item));)
+    for (const char *item = NULL; !err;) {
+        item = sched_dependency_next(source, item);
+        if (!item)
+            break;
         if (!s->updated_job || strcmp(item, "0") != 0) /* that only replaces the others */
             err = add(s, item, r);
+    }
     if (!err && !sched_draft_set_verdicts(&s->draft, &r->known))
         err = E_INVALID;
     free(r);

@@ -24,7 +24,10 @@ static bool check(struct control_submission *s, const struct sched_spec *source,
 static void resolve_dots(char path[STORE_PATH_MAX])
 {
     bool has_dots = false;
-    for (const char *at = path; (at = strstr(at, "/.")); at += 2) {
+    for (const char *at = path;; at += 2) {
+        at = strstr(at, "/.");
+        if (!at)
+            break;
         const char *end = at + 2 + (at[2] == '.');
         has_dots |= *end == '/' || !*end;
     }

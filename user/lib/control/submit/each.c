@@ -15,7 +15,8 @@ static char *read_all(struct sched_draft *d, FILE *file, const char *name, size_
     *bytes_out = 0;
     for (size_t capacity = 0; !d->error[0] && !feof(file);) {
         char *larger = realloc(text, capacity += capacity / 2 + 65536);
-        text = larger ? larger : text;
+        if (larger)
+            text = larger;
         if (larger)
             *bytes_out += fread(text + *bytes_out, 1, capacity - *bytes_out, file);
         if (!larger || ferror(file))

@@ -25,7 +25,8 @@ static void copy_variables(struct sched_draft *d, const char *path, const char *
     uint32_t line = 1;
     for (const char *at = text + saved_utf8_mark(text, bytes), *next; at < end && !d->error[0]; at = next + 1, line++) {
         next = memchr(at, separator, (size_t)(end - at));
-        next = next ? next : end;
+        if (!next)
+            next = end;
         const size_t length = (size_t)(next - at) - (separator && next > at && next[-1] == '\r');
         char *variable = length && at[0] != '#' ? strndup(at, length) : NULL;
         if (variable && (variable[0] == '=' || variable[strcspn(variable, "= \t")] != '='))

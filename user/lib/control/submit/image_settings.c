@@ -54,7 +54,8 @@ static void supply(struct sched_spec *spec, enum setting setting, uint64_t value
 {
     if (*number_of(spec, setting))
         return;
-    value = value > least ? value : least;
+    if (value <= least)
+        value = least;
     *number_of(spec, setting) = (uint32_t)(value < WAIT_MAX_MS ? value : WAIT_MAX_MS);
     spec->from_image |= 1u << setting;
 }
@@ -112,7 +113,9 @@ static bool review_volumes(struct control_submission *s, const struct image_sett
     bool writes = image_declares_data(image);
     SCHED_EACH_ITEM(item, &d->spec, SCHED_VOLUME)
     {
-        if (!given && !(given = calloc(SCHED_VOLUMES_MAX, sizeof *given)))
+        if (!given)
+            given = calloc(SCHED_VOLUMES_MAX, sizeof *given);
+        if (!given)
             return sched_draft_fail(d, "out of memory");
         if (count == SCHED_VOLUMES_MAX) {
             free(given);
@@ -128,8 +131,12 @@ static bool review_volumes(struct control_submission *s, const struct image_sett
     const bool is_changed = sched_draft_has(d, "volume") || !s->updated_job;
     if (writes && is_changed && d->spec.restart == JOB_RESTART_ALWAYS && !sched_draft_has(d, "overlap"))
         d->spec.overlap = SCHED_OVERLAP_NO;
-    for (const char *path = NULL; (path = image_next_lost_volume(image, given, count, path));)
+    for (const char *path = NULL;;) {
+        path = image_next_lost_volume(image, given, count, path);
+        if (!path)
+            break;
         control_warn(s->control, IMAGE_LOST_VOLUME_FORMAT, name, path, path);
+    }
     free(given);
     return true;
 }

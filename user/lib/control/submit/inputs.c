@@ -100,7 +100,7 @@ static const struct input *next_named(const struct control_submission *s, const 
 const struct input *inputs_find_copy(const struct control_submission *s, const char *name)
 {
     const struct input *input = NULL;
-    while ((input = next_named(s, name, input)) && !input->hash[0])
+    for (input = next_named(s, name, input); input && !input->hash[0]; input = next_named(s, name, input))
         continue;
     return input;
 }
@@ -219,7 +219,9 @@ static const struct input *copy_for_word(struct control_submission *s, const str
     char text[STORE_PATH_MAX];
     snprintf(text, sizeof text, "%.*s", (int)word->bytes, word->at);
     if (word->role == WORD_OUTPUT) {
-        if (text[0] == '/' ? sched_path_is_under(text, "/tmp") && !is_in_volume(s, text) : !s->directory && !follows_cd)
+        const bool is_local_to_node =
+            text[0] == '/' ? sched_path_is_under(text, "/tmp") && !is_in_volume(s, text) : !s->directory && !follows_cd;
+        if (is_local_to_node)
             control_warn(s->control,
                          "warning: %s is written to temporary storage on the task's node; use a path in " STORE_MOUNT,
                          text);
@@ -277,16 +279,23 @@ static const char *script_of(const struct sched_spec *source, const char *progra
     const char *name = base_name(program), *word = program;
     bool shell = strcmp(name, "sh") == 0 || strcmp(name, "ash") == 0;
     if (strcmp(name, "awk") == 0 || strcmp(name, "sed") == 0) {
-        while ((word = sched_item_next(source, SCHED_ARG, word)) && strcmp(word, "-f") != 0)
-            continue;
+        for (;;) {
+            word = sched_item_next(source, SCHED_ARG, word);
+            if (!word || strcmp(word, "-f") == 0)
+                break;
+        }
         return word ? sched_item_next(source, SCHED_ARG, word) : NULL;
     }
     if (!shell && strcmp(name, "lua") != 0)
         return NULL;
-    while (word && (word = sched_item_next(source, SCHED_ARG, word)) && word[0] == '-') {
+    while (word) {
+        word = sched_item_next(source, SCHED_ARG, word);
+        if (!word || word[0] != '-')
+            break;
         if (!word[1] || (shell && strpbrk(word, "cs")))
             return NULL;
-        if (shell ? word[strlen(word) - 1] == 'o' : strchr("el", word[1]) && !word[2])
+        const bool takes_value = shell ? word[strlen(word) - 1] == 'o' : strchr("el", word[1]) && !word[2];
+        if (takes_value)
             word = sched_item_next(source, SCHED_ARG, word); /* the flag's value */
     }
     return word;
@@ -311,8 +320,11 @@ static const char *local_script_of(const struct control_submission *s, const str
     bool is_interpreter = false;
     for (size_t i = 0; i < sizeof interpreters / sizeof *interpreters; i++)
         is_interpreter |= strncmp(base_name(word), interpreters[i], strlen(interpreters[i])) == 0;
-    while (is_interpreter && (word = sched_item_next(source, SCHED_ARG, word)) && word[0] == '-')
-        continue;
+    while (is_interpreter) {
+        word = sched_item_next(source, SCHED_ARG, word);
+        if (!word || word[0] != '-')
+            break;
+    }
     return is_interpreter && word && is_local_file(s, word) ? word : NULL;
 }
 
@@ -340,8 +352,9 @@ static bool add_program(struct control_submission *s, const char *program)
     if (strcmp(program, "exit") == 0 || strcmp(program, "exec") == 0) /* built into the shell */
         return sched_draft_add(&s->draft, SCHED_ARG, "sh") && sched_draft_add(&s->draft, SCHED_ARG, "-c") &&
                sched_draft_add(&s->draft, SCHED_ARG, "$0 \"$@\"") && sched_draft_add(&s->draft, SCHED_ARG, program);
-    if (strchr(program, '/') ? may_be_in_container(s, program)
-                             : sched_item_next(&s->draft.spec, SCHED_IMAGE, NULL) != NULL)
+    const bool may_be_in_image = strchr(program, '/') ? may_be_in_container(s, program)
+                                                      : sched_item_next(&s->draft.spec, SCHED_IMAGE, NULL) != NULL;
+    if (may_be_in_image)
         return sched_draft_add(&s->draft, SCHED_ARG, program);
     if (!strchr(program, '/')) {
         snprintf(path, sizeof path, "%s/bin/%s", shoal_root() ? MOUNT_OUTSIDE : "", program);
@@ -359,8 +372,12 @@ static bool add_program(struct control_submission *s, const char *program)
         return sched_draft_fail(&s->draft, "%s: " EXEC_NO_LOADER, program);
     read_head(input->path, head);
     char *line = interpreter_line(head);
-    if (line ? !has_interpreter(s, program, line)
-             : memcmp(head, "\177ELF", 4) != 0 && !sched_draft_add(&s->draft, SCHED_ARG, "sh"))
+    bool failed;
+    if (line)
+        failed = !has_interpreter(s, program, line);
+    else
+        failed = memcmp(head, "\177ELF", 4) != 0 && !sched_draft_add(&s->draft, SCHED_ARG, "sh");
+    if (failed)
         return false;
     return add_argument(s, program);
 }
@@ -388,12 +405,15 @@ bool inputs_add_text(struct control_submission *s, const char *name, const char 
         return sched_draft_fail(&s->draft, "cannot copy %s to /tmp: %s", name, strerror(errno));
     input->path = strdup(path);
     input->is_temporary = true;
-    const int error = input->path ? store_write_all(fd, text, bytes) : ENOMEM;
+    int error = ENOMEM;
+    if (input->path)
+        error = store_write_all(fd, text, bytes);
     close(fd);
     if (!input->path)
         unlink(path);
-    return error ? sched_draft_fail(&s->draft, "cannot copy %s to /tmp: %s", name, strerror(error))
-                 : add_copy(s, input);
+    if (error)
+        return sched_draft_fail(&s->draft, "cannot copy %s to /tmp: %s", name, strerror(error));
+    return add_copy(s, input);
 }
 
 static bool add_files(struct control_submission *s, const struct sched_spec *source)
@@ -416,8 +436,12 @@ bool inputs_add_script(struct control_submission *s, const struct sched_draft *s
     bool is_added = (!line || has_interpreter(s, name, line)) &&
                     inputs_add_text(s, name, source->script, source->script_bytes) &&
                     sched_draft_add(&s->draft, SCHED_FILE_ARG, name);
-    for (const char *word = name; is_added && (word = sched_item_next(&source->spec, SCHED_ARG, word));)
+    for (const char *word = name; is_added;) {
+        word = sched_item_next(&source->spec, SCHED_ARG, word);
+        if (!word)
+            break;
         is_added = sched_draft_add(&s->draft, SCHED_ARG, word);
+    }
     return is_added && add_files(s, &source->spec) && (!list || add_list(s, list));
 }
 
@@ -434,7 +458,10 @@ err_t inputs_resolve(struct control_submission *s, const struct sched_spec *sour
         return E_INVALID;
     if ((script && !may_be_in_container(s, script) && !add_input(s, script, true)) || (list && !add_list(s, list)))
         return E_INVALID;
-    while (word && (word = sched_item_next(source, SCHED_ARG, word))) {
+    while (word) {
+        word = sched_item_next(source, SCHED_ARG, word);
+        if (!word)
+            break;
         if (!(is_line ? add_line : add_argument)(s, word))
             return E_INVALID;
         is_line = shell && !script && strcmp(word, "-c") == 0;
@@ -465,7 +492,8 @@ bool inputs_add_paths(struct control_submission *s)
         if (!can_show_at_path(s, input))
             continue;
         if (!input->keeps_path && !path_fits(s, input->path, bytes)) {
-            first_left = left++ ? first_left : input->path;
+            if (!left++)
+                first_left = input->path;
             continue;
         }
         bytes += input->keeps_path ? 0 : sched_item_cost(SCHED_PATH, input->path);
@@ -485,8 +513,9 @@ err_t inputs_upload(struct control_submission *s)
     (void)os_handle_info(os_startup_handle(STARTUP_CONTROL), &role);
     for (uint32_t i = 0; i < s->input_count; i++) {
         const struct input *input = &s->inputs[i];
-        int error =
-            input->hash[0] ? store_put_input(input->hash, input->path, badge_user(role.badge), s->draft.spec.token) : 0;
+        int error = 0;
+        if (input->hash[0])
+            error = store_put_input(input->hash, input->path, badge_user(role.badge), s->draft.spec.token);
         if (error)
             return control_fail(s->control, E_IO, "cannot store %s in " STORE_MOUNT ": %s", input->path,
                                 error == EBADMSG ? "it changed while it was read" : strerror(error));

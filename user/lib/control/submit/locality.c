@@ -50,7 +50,8 @@ static struct node_set main_holders(const struct control_submission *s)
         add_holders(fs, &s->inputs[i], held);
     os_handle_close(fs);
     for (uint32_t i = 0; held && i < CLUSTER_NODES_MAX; i++)
-        most = held[i] > most ? held[i] : most;
+        if (held[i] > most)
+            most = held[i];
     for (uint32_t i = 0; most >= WORTHWHILE_BYTES && i < CLUSTER_NODES_MAX; i++)
         if (held[i] > most / 2)
             node_set_add(&nodes, i + 1);

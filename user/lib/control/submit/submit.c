@@ -3,6 +3,7 @@
 
 #include <abi/roles.h>
 #include <base/saved_text.h>
+#include <base/try.h>
 #include <cli/lines.h>
 #include <control/mail.h>
 #include <control/queue.h>
@@ -18,7 +19,9 @@ void control_draft_init(struct sched_draft *d)
 
 static err_t draft_result(struct control *c, const struct sched_draft *d)
 {
-    return d->error[0] ? control_fail(c, E_INVALID, "%s", d->error) : E_OK;
+    if (d->error[0])
+        return control_fail(c, E_INVALID, "%s", d->error);
+    return E_OK;
 }
 
 err_t control_draft_command(struct control *c, struct sched_draft *d, char *const *words)
@@ -116,7 +119,9 @@ err_t control_draft_file(struct control *c, struct sched_draft *d, FILE *file, c
         warn_of_quotes(c, &d->spec);
     if (line)
         return control_fail(c, E_INVALID, "%s%sline %u: %s", name, separator, line, d->error);
-    return d->error[0] ? control_fail(c, E_INVALID, "%s%s%s", name, separator, d->error) : E_OK;
+    if (d->error[0])
+        return control_fail(c, E_INVALID, "%s%s%s", name, separator, d->error);
+    return E_OK;
 }
 
 /* The title or the first word of the command, without its directory; else the image. */
@@ -124,10 +129,13 @@ static bool add_default_name(struct sched_draft *d, const struct sched_spec *sou
 {
     char name[JOB_NAME_MAX + 1];
     const char *program = sched_item_next(source, SCHED_TITLE, NULL);
-    program = program ? program : sched_item_next(source, SCHED_ARG, NULL);
-    program = program ? program : sched_item_next(source, SCHED_IMAGE, NULL);
+    if (!program)
+        program = sched_item_next(source, SCHED_ARG, NULL);
+    if (!program)
+        program = sched_item_next(source, SCHED_IMAGE, NULL);
     const char *slash = strrchr(program, '/');
-    program = slash ? slash + 1 : program;
+    if (slash)
+        program = slash + 1;
     snprintf(name, sizeof name, "%.*s", (int)sched_name_span(program), program);
     return sched_draft_add(d, SCHED_NAME, name[strspn(name, "0123456789")] ? name : "job");
 }
@@ -142,7 +150,10 @@ err_t time_resolve(struct control *c, const char *key, const char *text, uint32_
 static err_t add_options(struct control_submission *s, const struct sched_spec *source)
 {
     err_t err = dependencies_resolve(s, source);
-    for (const char *item = NULL; !err && (item = sched_item_next(source, 0, item));) {
+    for (const char *item = NULL; !err;) {
+        item = sched_item_next(source, 0, item);
+        if (!item)
+            break;
         char tag = sched_item_tag(item);
         if (sched_tag_is_dependency(tag))
             continue;
@@ -230,18 +241,19 @@ static err_t resolve(struct control_submission *s, const struct sched_draft *sou
     const char *image = keeps_image ? sched_item_next(kept, SCHED_IMAGE, NULL) : NULL;
     if (image && !sched_draft_add(&s->draft, SCHED_IMAGE, image)) /* a new command is looked up in it */
         return E_INVALID;
-    err_t err = keeps_image ? E_OK : image_add_to_job(s, &source->spec);
-    if (!err && !directory_resolve(s, &source->spec, kept))
-        err = E_INVALID;
-    if (!err)
-        err = add_command(s, source);
-    if (!err && !environment_resolve(s, source))
-        err = E_INVALID;
-    if (!err)
-        err = add_options(s, &source->spec);
-    if (err || (kept && !update_merge(s, source, kept)) || (err = image_settings_apply(s, kept)) ||
-        !sched_draft_check(&s->draft))
-        return err ? err : E_INVALID;
+    if (!keeps_image)
+        TRY(image_add_to_job(s, &source->spec));
+    if (!directory_resolve(s, &source->spec, kept))
+        return E_INVALID;
+    TRY(add_command(s, source));
+    if (!environment_resolve(s, source))
+        return E_INVALID;
+    TRY(add_options(s, &source->spec));
+    if (kept && !update_merge(s, source, kept))
+        return E_INVALID;
+    TRY(image_settings_apply(s, kept));
+    if (!sched_draft_check(&s->draft))
+        return E_INVALID;
     if (!inputs_add_paths(s))
         return E_INVALID;
     warn_of_unsent_mail(s, source);
@@ -264,7 +276,11 @@ static err_t make(struct control *c, const struct job_summary *updated, const st
     s->updated_job = updated ? updated->row.id : 0;
     s->updated_version = updated ? updated->version : 0;
     s->base = realpath(directory, NULL);
-    err_t err = s->base ? resolve(s, draft, kept) : control_fail(c, E_IO, "%s: %s", directory, strerror(errno));
+    err_t err;
+    if (s->base)
+        err = resolve(s, draft, kept);
+    else
+        err = control_fail(c, E_IO, "%s: %s", directory, strerror(errno));
     if (err && s->draft.error[0])
         control_fail(c, err, "%s", s->draft.error);
     if (err)
@@ -299,7 +315,9 @@ static err_t make_update(struct control *c, const struct job_summary *job, const
         /* This conflicts with the job. The merged options would fail their check as a usage error. */
         if (!err && old.spec.movable && !draft->spec.movable && draft->spec.overlap == SCHED_OVERLAP_YES)
             return scheduler_refusal(c, job->row.name, "the tasks of a movable service cannot overlap");
-        return err ? err : make(c, job, &old.spec, draft, directory, out);
+        if (err)
+            return err;
+        return make(c, job, &old.spec, draft, directory, out);
     }
     /* All that it keeps is its name, and whether it is a service. */
     uint32_t bytes = (uint32_t)snprintf(name, sizeof name, "%c%s", SCHED_NAME, job->row.name) + 1;
@@ -360,21 +378,25 @@ static err_t commit(struct control *c, struct control_submission *s, uint64_t *j
     uint64_t deadline = 0; /* set by the first attempt to submit */
     err_t err;
     do {
-        if ((err = scheduler_open(c, deadline_in(c, PATIENCE_MS))))
+        err = scheduler_open(c, deadline_in(c, PATIENCE_MS));
+        if (err)
             break;
-        if ((err = inputs_upload(s)))
-            return err;
+        TRY(inputs_upload(s));
         if (s->input_count)
             locality_prefer(s);
-        deadline = deadline ? deadline : deadline_in(c, PATIENCE_MS);
+        if (!deadline)
+            deadline = deadline_in(c, PATIENCE_MS);
         uint32_t bytes;
-        if ((err = spec_send(link_of(c), &s->draft.spec, encoded, &bytes)))
+        err = spec_send(link_of(c), &s->draft.spec, encoded, &bytes);
+        if (err)
             continue;
         const uint64_t answer_by = deadline_in(c, bytes == sizeof(struct sched_staged) ? PATIENCE_MS / 2 : CALL_MS);
         *job_out = s->updated_job;
-        err = s->updated_job ? scheduler_update(c->scheduler, answer_by, s->updated_job, s->updated_version, encoded,
-                                                bytes, c->cluster, refusal)
-                             : scheduler_submit(c->scheduler, answer_by, encoded, bytes, c->cluster, job_out, refusal);
+        if (s->updated_job)
+            err = scheduler_update(c->scheduler, answer_by, s->updated_job, s->updated_version, encoded, bytes,
+                                   c->cluster, refusal);
+        else
+            err = scheduler_submit(c->scheduler, answer_by, encoded, bytes, c->cluster, job_out, refusal);
     } while (scheduler_retries(c, err, deadline));
     if (scheduler_result(c, err) && deadline && !c->scheduler)
         return control_fail(c, E_UNKNOWN, "the job may have been %s; check `job list`: %s",
@@ -407,12 +429,17 @@ err_t control_job_update(struct control *c, struct job_summary *job, const struc
     const bool scales = sched_draft_has(draft, "count") && !is_counted_anew;
     CONTROL_SPEC(old);
     err_t err = make_update(c, job, draft, merge, directory, &s);
-    if (!err && scales && !(err = control_job_spec(c, job->row.id, &old)))
-        s->draft.spec.count = old.spec.count;
+    if (!err && scales) {
+        err = control_job_spec(c, job->row.id, &old);
+        if (!err)
+            s->draft.spec.count = old.spec.count;
+    }
     if (!err)
         err = control_submit(c, s, &id);
     control_submission_free(s);
     if (!err && scales)
         err = control_job_scale(c, &job->row, draft->spec.count);
-    return err ? err : control_summary_refresh(c, job);
+    if (err)
+        return err;
+    return control_summary_refresh(c, job);
 }

@@ -117,9 +117,13 @@ err_t control_ranks_update(struct control *c, struct job_summary *job, const cha
         __builtin_popcountll((uint64_t)changes->given) + __builtin_popcountll((uint64_t)(changes->given >> 64));
     if (given != __builtin_popcount(which) || has_command(&changes->spec))
         return control_fail(c, E_INVALID, "only begin, timeout and mem can change for single ranks");
-    const err_t err = begin ? time_resolve(c, "begin", begin, &begin_s) : E_OK;
+    err_t err = E_OK;
+    if (begin)
+        err = time_resolve(c, "begin", begin, &begin_s);
     const uint64_t values[JOB_RANK_SETTINGS] = {[JOB_RANK_BEGIN] = begin_s,
                                                 [JOB_RANK_TIMEOUT] = changes->spec.timeout_ms,
                                                 [JOB_RANK_MEMORY] = changes->spec.memory_bytes};
-    return err ? err : ranks_set_several(c, job, ranks, which, values);
+    if (err)
+        return err;
+    return ranks_set_several(c, job, ranks, which, values);
 }

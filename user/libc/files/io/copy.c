@@ -54,8 +54,10 @@ static ssize_t copy(struct place from, struct place to, size_t bytes)
     char *buffer = malloc(capacity + 1);
     size_t done = 0;
     ssize_t got = 0, written = buffer ? 0 : -1;
-    while (written == got && done < bytes &&
-           (got = written = pread(from.fd, buffer, MIN(bytes - done, capacity), start + (off_t)done)) > 0) {
+    while (written == got && done < bytes) {
+        got = written = pread(from.fd, buffer, MIN(bytes - done, capacity), start + (off_t)done);
+        if (got <= 0)
+            break;
         written = put(to, buffer, (size_t)got);
         done += written > 0 ? (size_t)written : 0;
     }
@@ -256,5 +258,7 @@ ssize_t vmsplice(int fd, const struct iovec *pieces, size_t count, unsigned flag
     size_t space = pipe_space(fd);
     while (whole < count && pieces[whole].iov_len <= space)
         space -= pieces[whole++].iov_len;
-    return whole ? writev(fd, pieces, (int)whole) : write(fd, pieces->iov_base, space);
+    if (whole)
+        return writev(fd, pieces, (int)whole);
+    return write(fd, pieces->iov_base, space);
 }

@@ -50,7 +50,8 @@ static err_t read_again(struct open_file *file, uint64_t position, bool has_adva
     err_t err = E_OK;
     while (done < *count) {
         uint32_t part;
-        if ((err = file_move_some(file, position + done, to + done, *count - done, false, &part)))
+        err = file_move_some(file, position + done, to + done, *count - done, false, &part);
+        if (err)
             break;
         done += part;
         if (part != IPC_LENT_MAX && part != FILE_READ_DATA_MAX) /* the end; more bytes would be of a later write */

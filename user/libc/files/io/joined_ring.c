@@ -1,5 +1,6 @@
 #include "joined_ring.h"
 
+#include <base/try.h>
 #include <idl/ring_end.h>
 #include <os/own_maps.h>
 #include <os/service.h>
@@ -136,10 +137,11 @@ __attribute__((always_inline)) static inline err_t move(struct joined_ring *r, b
     struct ring_move m;
     err_t err;
     r->was_busy = true;
-    while ((err = pipe_ring_begin(&side, t->bytes, &m)) == E_AGAIN) {
+    for (err = pipe_ring_begin(&side, t->bytes, &m); err == E_AGAIN; err = pipe_ring_begin(&side, t->bytes, &m)) {
         if (!t->waits)
             return ring_is_current(r) ? E_AGAIN : E_GONE;
-        if ((err = await_change(r, &side, &m)))
+        err = await_change(r, &side, &m);
+        if (err)
             return err;
     }
     if (err)
@@ -148,8 +150,7 @@ __attribute__((always_inline)) static inline err_t move(struct joined_ring *r, b
         pipe_ring_copy(&side, m.own, (uint8_t *)t->pieces->iov_base + t->skip, m.count);
     else
         copy_pieces(&r->side, m.own, m.count, t);
-    if ((err = pipe_ring_commit(&side, &m)))
-        return err;
+    TRY(pipe_ring_commit(&side, &m));
     wake(r, pipe_ring_duties(&side, &m));
     *count_out = m.count;
     return E_OK;
@@ -158,5 +159,7 @@ __attribute__((always_inline)) static inline err_t move(struct joined_ring *r, b
 /* The compiler makes a version for each direction. */
 err_t ring_move(struct joined_ring *r, const struct ring_transfer *t, uint32_t *count_out)
 {
-    return r->side.writes ? move(r, true, t, count_out) : move(r, false, t, count_out);
+    if (r->side.writes)
+        return move(r, true, t, count_out);
+    return move(r, false, t, count_out);
 }

@@ -107,13 +107,18 @@ static err_t move_with_ticket(struct open_file *file, void *data, size_t bytes, 
     if (err != E_BUSY)
         return err;
     err = use_ring(file, writes, &t, count_out);
-    return err == E_GONE ? move_plainly(file, data, bytes, writes, count_out) : err;
+    if (err != E_GONE)
+        return err;
+    return move_plainly(file, data, bytes, writes, count_out);
 }
 
 static void count_traffic(struct open_file *file, struct pipe_end *end, uint32_t bytes)
 {
     bool writes;
-    if (end->traffic >= TICKET_TRAFFIC || (end->traffic += CALL_TRAFFIC + bytes) < TICKET_TRAFFIC)
+    if (end->traffic >= TICKET_TRAFFIC)
+        return;
+    end->traffic += CALL_TRAFFIC + bytes;
+    if (end->traffic < TICKET_TRAFFIC)
         return;
     had_busy_ends = true;
     if (pipe_ring_ticket(file->handle, DEADLINE_NEVER, &end->ticket, &writes) != E_OK)
@@ -125,8 +130,11 @@ err_t pipe_end_move(struct open_file *file, void *data, size_t bytes, bool write
     struct pipe_end *end = &file->ends[writes];
     if (!os_mutex_try(&end->lock))
         return move_plainly(file, data, bytes, writes, count_out);
-    const err_t err = end->ticket ? move_with_ticket(file, data, bytes, writes, count_out)
-                                  : move_plainly(file, data, bytes, writes, count_out);
+    err_t err;
+    if (end->ticket)
+        err = move_with_ticket(file, data, bytes, writes, count_out);
+    else
+        err = move_plainly(file, data, bytes, writes, count_out);
     if (!err)
         count_traffic(file, end, *count_out);
     os_mutex_unlock(&end->lock);

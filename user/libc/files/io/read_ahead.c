@@ -137,7 +137,9 @@ err_t read_ahead_take(struct open_file *file, void *to, size_t bytes, size_t *do
     struct read_ahead *a = file->ahead;
     if (!a || (a->start == a->end && !is_worth_it(bytes)))
         return E_OK;
-    err_t err = a->start == a->end ? fill(a, bytes) : E_OK;
+    err_t err = E_OK;
+    if (a->start == a->end)
+        err = fill(a, bytes);
     *done_out = bytes < a->end - a->start ? bytes : a->end - a->start;
     memcpy(to, (const char *)a->memory.at + a->start, *done_out);
     a->start += (uint32_t)*done_out;

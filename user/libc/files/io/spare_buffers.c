@@ -18,7 +18,9 @@ err_t libc_buffer_take(struct os_memory *buffer_out)
             *buffer_out = spare[--spare_count];
         os_mutex_unlock(&spare_lock);
     }
-    return buffer_out->at ? E_OK : os_memory_create(IPC_LENT_MAX, 0, buffer_out);
+    if (buffer_out->at)
+        return E_OK;
+    return os_memory_create(IPC_LENT_MAX, 0, buffer_out);
 }
 
 void libc_buffer_return(struct os_memory *buffer)

@@ -1,6 +1,7 @@
 /* fallocate. A server takes a long range in steps, so that it can serve other requests in between. */
 #define _GNU_SOURCE
 #include <abi/directory.h>
+#include <base/try.h>
 #include <fcntl.h>
 #include <idl/file.h>
 #include <signal.h>
@@ -11,9 +12,9 @@
 static err_t apply(const struct open_file *file, enum allocate_action action, uint64_t offset, uint64_t end)
 {
     for (uint64_t done; offset < end; offset += done) {
-        const err_t err = file_allocate(file->handle, DEADLINE_NEVER, action, offset, end - offset, &done);
-        if (err || !done)
-            return err ? err : E_BAD_MESSAGE;
+        TRY(file_allocate(file->handle, DEADLINE_NEVER, action, offset, end - offset, &done));
+        if (!done)
+            return E_BAD_MESSAGE;
     }
     return E_OK;
 }
@@ -26,7 +27,9 @@ static err_t change_range(const struct open_file *file, int mode, uint64_t offse
     if (!err && mode & FALLOC_FL_ZERO_RANGE)
         err = apply(file, ALLOCATE_PUNCH, offset, end);
     const enum allocate_action filling = mode & FALLOC_FL_KEEP_SIZE ? ALLOCATE_INSIDE : ALLOCATE_GROW;
-    return err ? err : apply(file, filling, offset, end);
+    if (err)
+        return err;
+    return apply(file, filling, offset, end);
 }
 
 /* Returns an errno value. The checks are in Linux's order. */

@@ -140,8 +140,12 @@ int attributes_at(int directory, const char *path, int flags, uint32_t needs, st
     const struct path_at at = path_with(directory, path, flags);
     if (at.text == path || (at.text != path_of_fd && needs & FILE_IDS_WANT_MODE))
         return libc_result(path_call(at, needs, path_send_attributes, attributes_out));
-    const err_t err = needs & FILE_IDS_WANT_MODE ? descriptor_check(directory, needs) : E_OK;
-    return libc_result(err ? err : attributes_get(at, attributes_out));
+    err_t err = E_OK;
+    if (needs & FILE_IDS_WANT_MODE)
+        err = descriptor_check(directory, needs);
+    if (!err)
+        err = attributes_get(at, attributes_out);
+    return libc_result(err);
 }
 
 int fstatat(int directory, const char *restrict path, struct stat *restrict status, int flags)
@@ -246,7 +250,9 @@ int chmod(const char *path, mode_t mode)
 
 int fchmod(int fd, mode_t mode)
 {
-    return shoal_fd_allows(fd, F_OK) ? fchmodat(fd, "", mode, AT_EMPTY_PATH) : libc_fail(EBADF);
+    if (shoal_fd_allows(fd, F_OK))
+        return fchmodat(fd, "", mode, AT_EMPTY_PATH);
+    return libc_fail(EBADF);
 }
 
 static struct file_change_in new_owner(uid_t user, gid_t group)
@@ -288,7 +294,9 @@ int lchown(const char *path, uid_t user, gid_t group)
 
 int fchown(int fd, uid_t user, gid_t group)
 {
-    return shoal_fd_allows(fd, F_OK) ? fchownat(fd, "", user, group, AT_EMPTY_PATH) : libc_fail(EBADF);
+    if (shoal_fd_allows(fd, F_OK))
+        return fchownat(fd, "", user, group, AT_EMPTY_PATH);
+    return libc_fail(EBADF);
 }
 
 /* False if the time is invalid. One outside the years 1678 to 2262 becomes the nearest that can be stored. */
@@ -324,7 +332,9 @@ int utimensat(int directory, const char *path, const struct timespec times[2], i
 
 int futimens(int fd, const struct timespec times[2])
 {
-    return shoal_fd_allows(fd, F_OK) ? utimensat(fd, "", times, AT_EMPTY_PATH) : libc_fail(EBADF);
+    if (shoal_fd_allows(fd, F_OK))
+        return utimensat(fd, "", times, AT_EMPTY_PATH);
+    return libc_fail(EBADF);
 }
 
 static const struct timespec *from_microseconds(const struct timeval *times, struct timespec converted[2])

@@ -37,7 +37,9 @@ static err_t commit(struct open_file *file)
     err_t err = file_sync(file->handle, DEADLINE_NEVER);
     if (file_kind(file) != FILE_REGULAR)
         return err;
-    return err == E_BAD_SYSCALL ? E_OK : write_error_returned(err);
+    if (err == E_BAD_SYSCALL)
+        return E_OK;
+    return write_error_returned(err);
 }
 
 err_t file_modified(struct open_file *file)
@@ -45,7 +47,9 @@ err_t file_modified(struct open_file *file)
     if ((file->device && !file_device_is_shared(file->device)) || file_kind(file) != FILE_REGULAR)
         return E_OK;
     file->uncommitted = wrote_durable_files = true;
-    return file->flags & O_SYNC ? commit(file) : E_OK;
+    if (file->flags & O_SYNC)
+        return commit(file);
+    return E_OK;
 }
 
 int fsync(int fd)
@@ -72,7 +76,8 @@ static err_t for_each_file(err_t (*action)(struct open_file *))
         if (!file)
             continue;
         err_t err = action(file);
-        first = first ? first : err;
+        if (!first)
+            first = err;
         file_release(file);
     }
     return first;
@@ -80,7 +85,9 @@ static err_t for_each_file(err_t (*action)(struct open_file *))
 
 static err_t commit_if_modified(struct open_file *file)
 {
-    return file->uncommitted ? commit(file) : E_OK;
+    if (file->uncommitted)
+        return commit(file);
+    return E_OK;
 }
 
 static err_t commit_all(void)
@@ -191,8 +198,9 @@ int ftruncate(int fd, off_t length)
     struct open_file *file = file_for_io(fd);
     if (!file)
         return -1;
-    err_t err =
-        file_kind(file) != FILE_REGULAR ? E_INVALID : file_truncate(file->handle, DEADLINE_NEVER, (uint64_t)length);
+    err_t err = E_INVALID;
+    if (file_kind(file) == FILE_REGULAR)
+        err = file_truncate(file->handle, DEADLINE_NEVER, (uint64_t)length);
     if (!err)
         err = file_modified(file);
     file_release(file);
@@ -284,9 +292,10 @@ static err_t send_lock(int fd, const struct file_lock_in *lock)
     int useless = lock->type == FILE_LOCK_SHARED ? O_WRONLY : O_RDONLY;
     bool allowed =
         lock->owner == FILE_LOCK_FLOCK || lock->type == FILE_UNLOCKED || (file->flags & O_ACCMODE) != useless;
-    err_t err = allowed ? file_lock(file->handle, DEADLINE_NEVER, type_to_send(lock), lock->wait, lock->owner,
-                                    lock->first, lock->last)
-                        : E_BAD_HANDLE;
+    err_t err = E_BAD_HANDLE;
+    if (allowed)
+        err = file_lock(file->handle, DEADLINE_NEVER, type_to_send(lock), lock->wait, lock->owner, lock->first,
+                        lock->last);
     file_release(file);
     return err;
 }

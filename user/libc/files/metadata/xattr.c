@@ -91,10 +91,16 @@ static int call(struct target t, struct exchange *x)
         return libc_fail(EACCES);
     if (t.path && tty_is_path(t.path))
         return libc_fail(ENOTSUP);
-    err_t err =
-        t.final == FINAL_NAME || fd >= 0 ? send_to_descriptor(fd, x) : path_call(at, needs_of(x), send_to_path, x);
-    if (err == E_NOT_SUPPORTED && t.final == FINAL_TARGET && (fd = shoal_path_descriptor(AT_FDCWD, t.path)) >= 0)
+    err_t err;
+    if (t.final == FINAL_NAME || fd >= 0)
         err = send_to_descriptor(fd, x);
+    else
+        err = path_call(at, needs_of(x), send_to_path, x);
+    if (err == E_NOT_SUPPORTED && t.final == FINAL_TARGET) {
+        fd = shoal_path_descriptor(AT_FDCWD, t.path);
+        if (fd >= 0)
+            err = send_to_descriptor(fd, x);
+    }
     if (err == E_NOT_FOUND)
         return libc_fail(ENODATA);
     return libc_result(err == E_BAD_SYSCALL ? E_NOT_SUPPORTED : err);

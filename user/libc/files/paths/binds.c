@@ -21,7 +21,13 @@ void mount_binds_start(void)
     for (; left && strncmp(variable, MOUNT_BINDS "=", sizeof MOUNT_BINDS) != 0; left--)
         variable = next_string(variable);
     binds = binds_end = left ? strdup(variable + sizeof MOUNT_BINDS) : NULL;
-    for (char *middle, *end; binds && (middle = strchr(binds_end, '\n')) && (end = strchr(middle + 1, '\n'));) {
+    while (binds) {
+        char *middle = strchr(binds_end, '\n');
+        if (!middle)
+            break;
+        char *end = strchr(middle + 1, '\n');
+        if (!end)
+            break;
         *middle = *end = 0;
         binds_end = end + 1;
     }
@@ -43,8 +49,10 @@ const char *mount_binds_target(const char *absolute)
 bool mount_binds_are_below(const char *absolute)
 {
     size_t length = strlen(absolute);
-    length -= length >= 2 && strcmp(absolute + length - 2, "/.") == 0;
-    length -= absolute[length - 1] == '/';
+    if (length >= 2 && strcmp(absolute + length - 2, "/.") == 0)
+        length--;
+    if (absolute[length - 1] == '/')
+        length--;
     for (const char *path = binds; path < binds_end; path = next_string(next_string(path)))
         if (strncmp(path, absolute, length) == 0 && path[length] == '/')
             return true;
@@ -58,17 +66,25 @@ bool mount_binds_exist(void)
 
 static bool has_name(const char *path, const char *name, size_t bytes)
 {
-    for (; (path = strchr(path, '/')); path++)
+    for (;; path++) {
+        path = strchr(path, '/');
+        if (!path)
+            break;
         if (strncmp(path + 1, name, bytes) == 0 && (!path[1 + bytes] || path[1 + bytes] == '/'))
             return true;
+    }
     return false;
 }
 
 bool mount_binds_mention(const char *path)
 {
     for (const char *bound = binds; bound < binds_end; bound = next_string(next_string(bound)))
-        for (const char *name = path; *(name += strspn(name, "/")); name += strcspn(name, "/"))
+        for (const char *name = path;; name += strcspn(name, "/")) {
+            name += strspn(name, "/");
+            if (!*name)
+                break;
             if (has_name(bound, name, strcspn(name, "/")))
                 return true;
+        }
     return volumes_mention(path);
 }

@@ -6,6 +6,7 @@
  * ends.
  * - Only a name that the walk has just appended is followed as a link. */
 #include <base/assert.h>
+#include <base/try.h>
 #include <idl/file.h>
 #include <limits.h>
 #include <string.h>
@@ -65,9 +66,9 @@ static err_t follow_link(struct walk *w)
     char target[PATH_MAX_BYTES];
     const char *last_slash = strrchr(w->absolute, '/');
     ASSERT(last_slash && last_slash[1]);
-    err_t err = ++w->links > SYMLOOP_MAX ? E_LOOP : mount_call(w->absolute, path_send_readlink, target);
-    if (err)
-        return err;
+    if (++w->links > SYMLOOP_MAX)
+        return E_LOOP;
+    TRY(mount_call(w->absolute, path_send_readlink, target));
     w->length = target[0] == '/' ? 0 : (size_t)(last_slash - w->absolute);
     return push_front(w, target);
 }

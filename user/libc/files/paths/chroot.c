@@ -2,6 +2,7 @@
 #define _GNU_SOURCE
 #include <abi/directory.h>
 #include <abi/mounts.h>
+#include <base/try.h>
 #include <fcntl.h>
 #include <idl/file.h>
 #include <os/startup.h>
@@ -75,8 +76,8 @@ err_t chroot_find(const char *absolute, struct start *start_out)
 
 static err_t outer_path(handle_t directory, uint64_t deadline, char absolute[PATH_MAX_BYTES])
 {
-    const err_t err = file_path(directory, deadline, absolute);
-    return err ? err : mount_path_of(directory, absolute);
+    TRY(file_path(directory, deadline, absolute));
+    return mount_path_of(directory, absolute);
 }
 
 static err_t top_path(uint64_t deadline, char absolute[PATH_MAX_BYTES])
@@ -125,7 +126,10 @@ int shoal_change_root(const char *path)
     err_t err = path_call((struct path_at){AT_FDCWD, path, FINAL_TARGET}, FILE_IDS_WANT_EXECUTE, path_send_open, &top);
     if (err)
         return libc_result(err);
-    err = !shoal_capable(CAP_SYS_CHROOT) ? E_NOT_PERMITTED : outer_path(top.handle, DEADLINE_NEVER, name);
+    if (!shoal_capable(CAP_SYS_CHROOT))
+        err = E_NOT_PERMITTED;
+    else
+        err = outer_path(top.handle, DEADLINE_NEVER, name);
     if (!err && name[1])
         err = mount_check(top.handle);
     if (!err)

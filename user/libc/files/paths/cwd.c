@@ -88,8 +88,9 @@ handle_t cwd_duplicate(void)
     handle_t copy = HANDLE_NONE;
     libc_lock();
     const handle_t directory = os_startup_handle(STARTUP_DIRECTORY);
-    const err_t err =
-        directory ? os_handle_dup(directory, RIGHT_CALL | RIGHT_DUP | RIGHT_TRANSFER | RIGHT_INFO, &copy) : E_OK;
+    err_t err = E_OK;
+    if (directory)
+        err = os_handle_dup(directory, RIGHT_CALL | RIGHT_DUP | RIGHT_TRANSFER | RIGHT_INFO, &copy);
     libc_unlock();
     return err ? HANDLE_NONE : copy;
 }
@@ -118,7 +119,8 @@ static err_t ask_server(uint32_t seen, handle_t directory, uint64_t deadline, ch
         strcpy(name, absolute);
     else
         strcpy(absolute, name);
-    err = seen == changes && err != E_INTERRUPTED ? err : E_AGAIN;
+    if (seen != changes || err == E_INTERRUPTED)
+        err = E_AGAIN;
     libc_unlock();
     return err;
 }
@@ -134,11 +136,15 @@ err_t cwd_name(uint64_t deadline, char absolute[PATH_MAX_BYTES])
         libc_unlock();
         if (!directory && !tried && deadline == DEADLINE_NEVER) {
             const struct path_at path = {AT_FDCWD, absolute, FINAL_TARGET};
-            err_t err = is_fixed(absolute) ? E_OK : path_call_as_role(path, path_enter_directory, &directory);
+            err_t err = E_OK;
+            if (!is_fixed(absolute))
+                err = path_call_as_role(path, path_enter_directory, &directory);
             replace(&seen, NULL, err ? HANDLE_NONE : directory, true);
             return err == E_IO || err == E_NO_DEVICE ? err : E_OK;
         }
-        err_t err = directory ? ask_server(seen, directory, deadline, absolute) : E_OK;
+        err_t err = E_OK;
+        if (directory)
+            err = ask_server(seen, directory, deadline, absolute);
         if (err != E_AGAIN)
             return err;
     }
@@ -172,7 +178,9 @@ static err_t find_name(struct path_at path, char absolute[PATH_MAX_BYTES])
         return E_NOT_DIRECTORY;
     if (err)
         return err;
-    return attributes.kind == FILE_DIRECTORY ? path_resolve(path, absolute) : E_NOT_DIRECTORY;
+    if (attributes.kind != FILE_DIRECTORY)
+        return E_NOT_DIRECTORY;
+    return path_resolve(path, absolute);
 }
 
 static int enter(int from, const char *text)
@@ -205,7 +213,9 @@ int chdir(const char *path)
 
 int fchdir(int fd)
 {
-    return fd < 0 ? libc_fail(EBADF) : enter(fd, ".");
+    if (fd < 0)
+        return libc_fail(EBADF);
+    return enter(fd, ".");
 }
 
 char *shoal_directory_name(char *to)
@@ -228,7 +238,8 @@ char *getcwd(char *to, size_t room)
         errno = room ? ERANGE : EINVAL;
         return NULL;
     }
-    to = to ? to : malloc(room);
+    if (!to)
+        to = malloc(room);
     return to ? strcpy(to, copy) : NULL;
 }
 

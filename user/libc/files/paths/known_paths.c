@@ -56,7 +56,9 @@ __attribute__((noinline)) static bool ask_for_grant(void)
 /* For a place in the image's file system, which does not depend on the grant. */
 static bool copy_from_image(uint64_t at, void *to, uint32_t count)
 {
-    const err_t err = has_grant() ? libc_copy_granted(at, to, count) : E_BAD_HANDLE;
+    err_t err = E_BAD_HANDLE;
+    if (has_grant())
+        err = libc_copy_granted(at, to, count);
     if (err != E_BAD_HANDLE)
         return !err;
     return ask_for_grant() && !libc_copy_granted(at, to, count);
@@ -104,7 +106,9 @@ static err_t look_up(const char *path, struct known_path *entry_out)
     const size_t length = strlen(path);
     if (length > KNOWN_PATH_BYTES)
         return E_NOT_SUPPORTED;
-    err_t err = has_grant() ? copy_entry(path, length, entry_out) : E_BAD_HANDLE;
+    err_t err = E_BAD_HANDLE;
+    if (has_grant())
+        err = copy_entry(path, length, entry_out);
     if (err == E_BAD_HANDLE && ask_for_grant())
         err = copy_entry(path, length, entry_out);
     if (err == E_NOT_FOUND)

@@ -15,6 +15,7 @@
 #include <abi/directory.h>
 #include <abi/mounts.h>
 #include <abi/saved.h>
+#include <base/try.h>
 #include <idl/images.h>
 #include <idl/names.h>
 #include <idl/process.h>
@@ -101,21 +102,27 @@ static bool look_up(const char *absolute, struct start *s)
 err_t mount_top(const struct start *s, handle_t *directory_out)
 {
     struct start top = {.mount = UNKNOWN_MOUNT};
-    const err_t err = chroot_is_set ? chroot_top(&top) : E_OK;
+    err_t err = E_OK;
+    if (chroot_is_set)
+        err = chroot_top(&top);
     *directory_out = top.directory;
     if (err || top.mount == s->mount)
         return err;
     if (top.directory)
         os_handle_close(top.directory);
     *directory_out = HANDLE_NONE;
-    return mount_is_shared(s->mount) ? volumes_top(s, directory_out) : E_OK;
+    if (mount_is_shared(s->mount))
+        return volumes_top(s, directory_out);
+    return E_OK;
 }
 
 err_t mount_find(const char *absolute, struct start *start_out)
 {
     start_out->name = absolute;
     start_out->directory = HANDLE_NONE;
-    return look_up(absolute, start_out) ? volumes_route(start_out) : E_OK;
+    if (look_up(absolute, start_out))
+        return volumes_route(start_out);
+    return E_OK;
 }
 
 bool mount_is_confined(enum mount mount)
@@ -148,16 +155,22 @@ static err_t move_into_image(handle_t directory, char path[PATH_MAX_BYTES])
     struct start s;
     if (!look_up(path, &s))
         return E_OK;
-    const err_t err = mount_is_shared(s.mount) ? volumes_name(directory, path) : E_UNREACHABLE;
+    err_t err = E_UNREACHABLE;
+    if (mount_is_shared(s.mount))
+        err = volumes_name(directory, path);
     if (err == E_UNREACHABLE && s.mount >= NET_FIRST) /* it has the same path in an image */
         return E_OK;
-    return err == E_UNREACHABLE ? mount_move_outside(path) : err;
+    if (err != E_UNREACHABLE)
+        return err;
+    return mount_move_outside(path);
 }
 
 err_t mount_path_of(handle_t directory, char path[PATH_MAX_BYTES])
 {
     const bool is_foreign = shoal_root() && info_of(directory).serial != info_of(shoal_root()).serial;
-    return is_foreign ? move_into_image(directory, path) : E_OK;
+    if (is_foreign)
+        return move_into_image(directory, path);
+    return E_OK;
 }
 
 void shoal_name_as_seen(struct shown_name *name)
@@ -261,7 +274,9 @@ static err_t send_to_data(const struct start *s, path_request *request, void *co
         handle_t server = connect_data_server();
         if (!server && request == path_send_attributes && strcmp(s->path, MOUNT_DATA) == 0)
             return request(libc_names(), s, context); /* listing the root must not wait */
-        err_t err = server ? request(server, s, context) : E_GONE;
+        err_t err = E_GONE;
+        if (server)
+            err = request(server, s, context);
         if (err != E_GONE || s->directory)
             return err;
         if (server && swap(&data_server, server, HANDLE_NONE))
@@ -278,8 +293,8 @@ static err_t send_to_root(const struct start *s, path_request *request, void *co
     err_t err = request(shoal_root(), s, context);
     if (err != E_NODE_BOUND || s->directory)
         return err;
-    err = images_locate(shoal_root(), DEADLINE_NEVER, s->path, stored);
-    return err ? err : request(mount_local_names(), &(struct start){.mount = LOCAL_NAMES, .path = stored}, context);
+    TRY(images_locate(shoal_root(), DEADLINE_NEVER, s->path, stored));
+    return request(mount_local_names(), &(struct start){.mount = LOCAL_NAMES, .path = stored}, context);
 }
 
 err_t mount_send(const struct start *s, path_request *request, void *context)

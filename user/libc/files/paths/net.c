@@ -117,7 +117,8 @@ static void name_in(const char *absolute, char name_out[NET_MOUNT_NAME_MAX + 1])
 {
     ASSERT(IS_UNDER(absolute, NET_DIRECTORY));
     const char *name = absolute + strlen(NET_DIRECTORY);
-    name += *name == '/';
+    if (*name == '/')
+        name++;
     const size_t bytes = strcspn(name, "/");
     strlcpy(name_out, name, bytes <= NET_MOUNT_NAME_MAX ? bytes + 1 : 1);
 }
@@ -139,7 +140,9 @@ enum mount net_find(const char *absolute)
     if (is_refused)
         return name[0] ? NET_FIRST : UNKNOWN_MOUNT;
     uint32_t number = known_number(name);
-    const err_t err = number < NET_MOUNTS_MAX ? E_OK : attach(name, &number);
+    err_t err = E_OK;
+    if (number >= NET_MOUNTS_MAX)
+        err = attach(name, &number);
     if (err == E_NO_ENTRY && (!name[0] || strcmp(name, ".") == 0))
         return INHERITED_NAMES;
     if (err == E_NO_ENTRY || err == E_NOT_FOUND)
@@ -164,7 +167,9 @@ enum mount net_mount_of(handle_t file, uint64_t serial)
 err_t net_root(uint32_t device, char path_out[NET_MOUNT_PATH_BYTES], struct start *start_out)
 {
     uint32_t number = device - FILE_DEVICE_NET_FIRST;
-    const err_t err = endpoint_of(number) ? E_OK : attach("", &number);
+    err_t err = E_OK;
+    if (!endpoint_of(number))
+        err = attach("", &number);
     if (err)
         return err == E_NOT_FOUND ? E_NO_ENTRY : err;
     libc_lock();
@@ -184,11 +189,16 @@ err_t net_send(const struct start *s, path_request *request, void *context)
     for (uint32_t ends = 0; ends < ENDS_MAX; ends++) {
         uint32_t number = s->directory ? s->mount - NET_FIRST : known_number(name);
         const bool is_known = number < NET_MOUNTS_MAX && endpoint_of(number);
-        err_t err = is_known ? E_OK : await_client(name, os_deadline_ms(START_MS), &number);
+        err_t err = E_OK;
+        if (!is_known)
+            err = await_client(name, os_deadline_ms(START_MS), &number);
         if (err)
             return s->directory ? E_GONE : err;
         const handle_t server = endpoint_of(number);
-        err = server ? request(server, s, context) : E_GONE;
+        if (server)
+            err = request(server, s, context);
+        else
+            err = E_GONE;
         if (err != E_GONE)
             return err;
         forget(number, server);

@@ -6,6 +6,7 @@
 #include <abi/directory.h>
 #include <abi/mounts.h>
 #include <abi/saved.h>
+#include <base/try.h>
 #include <idl/file.h>
 #include <idl/images.h>
 #include <idl/names.h>
@@ -71,8 +72,9 @@ err_t other_root_leave(handle_t directory, const char *path, char absolute_out[L
         memmove(absolute_out, absolute_out + outside, strlen(absolute_out) - outside + 1);
         return E_OK;
     }
-    if (mount_is_in_store(absolute_out) || (err = shoal_root_visit(directory, &root)))
+    if (mount_is_in_store(absolute_out))
         return err;
+    TRY(shoal_root_visit(directory, &root));
     err = volumes_translate(root, VOLUME_TARGET, absolute_out, LONG_PATH_BYTES);
     os_handle_close(root);
     return err == E_UNREACHABLE ? E_OK : err;

@@ -1,6 +1,7 @@
 /* Requests for paths that end in /proc or /sys, or at an open file to which a link there has led. */
 #define _GNU_SOURCE
 #include <abi/directory.h>
+#include <base/try.h>
 #include <fcntl.h>
 #include <idl/directory.h>
 #include <idl/file.h>
@@ -94,20 +95,22 @@ err_t linked_file_open(const struct linked_file *file, const struct request_ids 
 {
     struct file_attributes a;
     const bool is_own = file->descriptor >= 0;
-    err_t err = shoal_linked_attributes(file, &a);
-    if (err)
-        return err;
+    TRY(shoal_linked_attributes(file, &a));
     *device_out = a.device;
     if (a.kind == FILE_DIRECTORY && !is_own)
         return E_ACCESS;
     if (a.kind != FILE_DIRECTORY && o->flags & (OPEN_DIRECTORY | OPEN_UNNAMED))
         return E_NOT_DIRECTORY;
+    err_t err;
     if (a.kind == FILE_REGULAR) {
         struct request_ids of_existing = ids ? *ids : (struct request_ids){0};
         of_existing.names_owner = false;
         struct start s = {
             .mount = mount_of(file->handle), .directory = file->handle, .path = "", .ids = ids ? &of_existing : NULL};
-        err = s.mount == UNKNOWN_MOUNT ? E_SYMLINK : mount_send(&s, request_reopen, o);
+        if (s.mount == UNKNOWN_MOUNT)
+            err = E_SYMLINK;
+        else
+            err = mount_send(&s, request_reopen, o);
         if (err == E_SYMLINK) {
             s.mount = OTHER_ROOT;
             err = mount_send(&s, request_reopen, o);
@@ -118,7 +121,9 @@ err_t linked_file_open(const struct linked_file *file, const struct request_ids 
         if (!is_own || !allows(file->flags, o->flags))
             return E_ACCESS;
         o->kind = a.kind;
-        return file->flags & O_PATH ? os_handle_dup(file->handle, RIGHTS_ALL, &o->handle) : E_OK;
+        if (file->flags & O_PATH)
+            return os_handle_dup(file->handle, RIGHTS_ALL, &o->handle);
+        return E_OK;
     }
     if (a.kind != FILE_PIPE && a.kind != FILE_TERMINAL && a.kind != FILE_ENDPOINT)
         return is_own ? E_OK : E_NO_DEVICE;

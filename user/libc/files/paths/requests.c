@@ -2,6 +2,7 @@
  * of every release know. That never follows a final link. */
 #include <abi/directory.h>
 #include <abi/roles.h>
+#include <base/try.h>
 #include <idl/file.h>
 #include <idl/names.h>
 #include <os/syscall.h>
@@ -33,7 +34,11 @@ static bool refuses_owner(const struct start *s, err_t err)
 static err_t give_to_ids(handle_t server, const struct start *plain, handle_t opened, const struct request_ids *ids)
 {
     struct file_attributes file;
-    err_t err = opened ? handle_attributes(opened, DEADLINE_NEVER, &file) : path_send_attributes(server, plain, &file);
+    err_t err;
+    if (opened)
+        err = handle_attributes(opened, DEADLINE_NEVER, &file);
+    else
+        err = path_send_attributes(server, plain, &file);
     if (err || file.user)
         return err;
     const bool is_nominal = user_is_account(ids_owner());
@@ -44,7 +49,10 @@ static err_t give_to_ids(handle_t server, const struct start *plain, handle_t op
     c.which |= file.kind == FILE_SYMLINK ? 0 : CHANGE_MODE; /* or the change would clear the set-id bits */
     if (file.group)                                         /* of its directory */
         c.group = file.group;
-    err = opened ? handle_change(opened, NULL, &c) : path_send_change(server, plain, &c);
+    if (opened)
+        err = handle_change(opened, NULL, &c);
+    else
+        err = path_send_change(server, plain, &c);
     return err == E_NOT_PERMITTED && ids_owner() != OWNER_ADMIN ? E_OK : err;
 }
 
@@ -62,11 +70,16 @@ __attribute__((noinline)) static err_t open_and_give(handle_t server, const stru
         if (found != E_NO_ENTRY)
             return found;
     }
-    err_t err = found == E_INTERRUPTED ? found : path_send_open(server, &plain, o);
+    err_t err = found;
+    if (found != E_INTERRUPTED)
+        err = path_send_open(server, &plain, o);
     if (err || found != E_NO_ENTRY)
         return err;
-    while ((err = give_to_ids(server, &plain, o->handle, s->ids)) == E_INTERRUPTED)
-        continue;
+    for (;;) {
+        err = give_to_ids(server, &plain, o->handle, s->ids);
+        if (err != E_INTERRUPTED)
+            break;
+    }
     if (err) {
         os_handle_close(o->handle);
         o->handle = HANDLE_NONE;
@@ -78,8 +91,8 @@ __attribute__((noinline)) static err_t make_and_give(handle_t server, const stru
 {
     struct start plain = *s;
     plain.ids = NULL;
-    const err_t err = path_send_make(server, &plain, making);
-    return err ? err : give_to_ids(server, &plain, HANDLE_NONE, s->ids);
+    TRY(path_send_make(server, &plain, making));
+    return give_to_ids(server, &plain, HANDLE_NONE, s->ids);
 }
 
 /* ---- requests ---- */
@@ -111,7 +124,9 @@ static err_t send_open(handle_t server, const struct start *s, struct opening *o
 err_t path_send_open(handle_t server, const struct start *s, void *context)
 {
     const err_t err = send_open(server, s, context);
-    return refuses_owner(s, err) ? open_and_give(server, s, context) : err;
+    if (!refuses_owner(s, err))
+        return err;
+    return open_and_give(server, s, context);
 }
 
 /* A server of another release may know fewer or more of the fields. */
@@ -146,10 +161,13 @@ err_t path_send_attributes(handle_t server, const struct start *s, void *context
         err = SEND_REQUEST(directory_attributes_at, server, s->ids, &at, .follow = s->follow, PATH_AT_OF(s));
         if (!err)
             take_attributes(a, at.attributes, at.attributes_length);
-    } else if ((err = libc_known_attributes(s, a)) == E_NOT_SUPPORTED) {
-        err = SEND_REQUEST(names_attributes, server, s->ids, &named, PATH_OF(s));
-        if (!err)
-            take_attributes(a, named.attributes, named.attributes_length);
+    } else {
+        err = libc_known_attributes(s, a);
+        if (err == E_NOT_SUPPORTED) {
+            err = SEND_REQUEST(names_attributes, server, s->ids, &named, PATH_OF(s));
+            if (!err)
+                take_attributes(a, named.attributes, named.attributes_length);
+        }
     }
     if (err == E_BAD_SYSCALL && !s->directory) { /* release 0.1 */
         a->links = 1;

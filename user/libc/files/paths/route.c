@@ -15,6 +15,7 @@
 #include <abi/mounts.h>
 #include <abi/path_stop.h>
 #include <base/assert.h>
+#include <base/try.h>
 #include <fcntl.h>
 #include <idl/directory.h>
 #include <limits.h>
@@ -138,7 +139,9 @@ __attribute__((noinline)) static err_t leave_other_root(struct route *r)
     err_t err = other_root_leave(r->start.directory, r->start.path, outside);
     if (!err && mount_is_proc(outside))
         return continue_with(r, "", "", outside);
-    if (err || (err = shoal_open_top(HANDLE_NONE, &top)))
+    if (!err)
+        err = shoal_open_top(HANDLE_NONE, &top);
+    if (err)
         return err;
     drop_directory(r);
     r->start.directory = top;
@@ -214,13 +217,17 @@ __attribute__((noinline)) static err_t end_by_name(struct route *r, bool only_if
     char name[ABSOLUTE_BYTES];
     const char *rest;
     bool is_bound = false;
-    err_t err = chroot_is_set ? E_NOT_SUPPORTED : name_start(r, name, &rest);
+    err_t err = E_NOT_SUPPORTED;
+    if (!chroot_is_set)
+        err = name_start(r, name, &rest);
     if (!err)
         err = path_name_walk(name, rest, follows(r), &is_bound);
     if (only_if_bound && !is_bound)
         return E_OK;
     r->is_at_end = true;
-    return err ? err : continue_with(r, name, ending_of(rest), "");
+    if (err)
+        return err;
+    return continue_with(r, name, ending_of(rest), "");
 }
 
 struct advance {
@@ -288,7 +295,8 @@ __attribute__((noinline)) static err_t ask_server(struct route *r)
     }
     if (a.consumed > length)
         return E_BAD_MESSAGE;
-    r->links += a.stop == PATH_STOP_LINK;
+    if (a.stop == PATH_STOP_LINK)
+        r->links++;
     r->is_at_end = a.stop == PATH_STOP_END && length < PATH_MAX_BYTES;
     if (r->is_at_end && !a.reached && r->start.name)
         return E_OK;
@@ -324,28 +332,36 @@ __attribute__((noinline)) static err_t ask_proc(struct route *r)
 {
     struct proc_stop stop;
     ASSERT(!r->start.directory);
-    const err_t err = shoal_proc_mount->advance(r->start.path, follows(r), &stop);
-    if (err)
-        return err;
-    r->links += stop.kind == PATH_STOP_LINK;
+    TRY(shoal_proc_mount->advance(r->start.path, follows(r), &stop));
+    if (stop.kind == PATH_STOP_LINK)
+        r->links++;
     r->is_at_end = stop.kind == PATH_STOP_END;
     r->linked = stop.file;
-    return stop.file.handle ? continue_at_file(r, stop.rest) : continue_with(r, stop.head, "", stop.rest);
+    if (stop.file.handle)
+        return continue_at_file(r, stop.rest);
+    return continue_with(r, stop.head, "", stop.rest);
 }
 
 /* Takes one hop. */
 static err_t advance(struct route *r)
 {
     r->is_at_end = false;
-    err_t err = r->start.mount != OTHER_ROOT && mount_binds_mention(r->start.path) ? end_by_name(r, true) : E_OK;
+    err_t err = E_OK;
+    if (r->start.mount != OTHER_ROOT && mount_binds_mention(r->start.path))
+        err = end_by_name(r, true);
     if (err || r->is_at_end)
         return err;
-    err = r->start.mount == PROC ? ask_proc(r) : ask_server(r);
+    if (r->start.mount == PROC)
+        err = ask_proc(r);
+    else
+        err = ask_server(r);
     if (++r->hops > HOPS_MAX || r->links > SYMLOOP_MAX)
         return E_LOOP;
     if (err == E_BAD_SYSCALL)
         return end_by_name(r, false);
-    return err == ROUTE_AT_MOUNT ? cross_mount(r) : err;
+    if (err != ROUTE_AT_MOUNT)
+        return err;
+    return cross_mount(r);
 }
 
 static err_t advance_to_end(struct route *r)
@@ -368,8 +384,10 @@ static err_t begin(struct route *r, struct path_at path)
     __builtin_memset(r, 0, offsetof(struct route, text));
     r->final = path.final;
     r->start.follow = path.final == FINAL_TARGET;
-    if (!path.text || !*path.text)
-        return path.text ? E_NO_ENTRY : E_BAD_POINTER;
+    if (!path.text)
+        return E_BAD_POINTER;
+    if (!*path.text)
+        return E_NO_ENTRY;
     const size_t length = strnlen(path.text, LONG_PATH_BYTES);
     if (length == LONG_PATH_BYTES)
         return E_TOO_LONG;
@@ -382,13 +400,18 @@ static err_t begin(struct route *r, struct path_at path)
     const char *in_proc = shoal_proc_mount && !r->is_at_cwd ? shoal_proc_mount->directory_path(path.directory) : NULL;
     if (in_proc)
         return continue_with(r, in_proc, "/", path.text);
-    if (!r->is_at_cwd && !(r->file = file_of(path.directory)))
-        return E_BAD_HANDLE;
+    if (!r->is_at_cwd) {
+        r->file = file_of(path.directory);
+        if (!r->file)
+            return E_BAD_HANDLE;
+    }
     if (r->file && file_kind(r->file) != FILE_DIRECTORY)
         return E_NOT_DIRECTORY;
     r->start.directory = r->file ? r->file->handle : cwd_duplicate();
     r->start.mount = r->start.directory ? mount_of(r->start.directory) : UNKNOWN_MOUNT;
-    return r->start.mount == UNKNOWN_MOUNT && !enter_other_root(r) ? cross_mount(r) : E_OK;
+    if (r->start.mount == UNKNOWN_MOUNT && !enter_other_root(r))
+        return cross_mount(r);
+    return E_OK;
 }
 
 /* ---- requests ---- */
@@ -405,9 +428,11 @@ static err_t send(const struct route *routes, uint32_t count, path_request *requ
         starts[i] = routes[i].start;
         has_directory |= starts[i].directory != HANDLE_NONE;
         is_at_end &= routes[i].is_at_end;
-        if (!err && starts[i].directory && !routes[i].is_at_end && mount_is_confined(starts[i].mount) &&
-            !(err = os_handle_dup(starts[i].directory, RIGHT_CALL | RIGHT_TRANSFER | RIGHT_INFO, &confined)))
-            starts[i].directory = confined;
+        if (!err && starts[i].directory && !routes[i].is_at_end && mount_is_confined(starts[i].mount)) {
+            err = os_handle_dup(starts[i].directory, RIGHT_CALL | RIGHT_TRANSFER | RIGHT_INFO, &confined);
+            if (!err)
+                starts[i].directory = confined;
+        }
     }
     if (routes->may_send_ids)
         starts->ids =
@@ -433,15 +458,17 @@ static err_t send(const struct route *routes, uint32_t count, path_request *requ
 static err_t call(struct route *r, path_request *request, void *context)
 {
     for (;;) {
-        err_t err = is_ready(r) ? send(r, 1, request, context) : ROUTE_MUST_ADVANCE;
+        err_t err;
+        if (is_ready(r))
+            err = send(r, 1, request, context);
+        else
+            err = ROUTE_MUST_ADVANCE;
         const bool is_new_link = err == E_FINAL_LINK && follows(r); /* it has appeared since the last hop */
         if (err != ROUTE_MUST_ADVANCE && !is_new_link)
             return err;
         if (is_new_link && ++r->links > SYMLOOP_MAX)
             return E_LOOP;
-        err = advance(r);
-        if (err)
-            return err;
+        TRY(advance(r));
     }
 }
 
@@ -470,13 +497,17 @@ err_t path_call(struct path_at path, uint32_t needs, path_request *request, void
 static err_t call_pair(struct route r[2], path_request *request, void *context)
 {
     const bool may_try = is_ready(&r[0]) && is_ready(&r[1]) && r[0].start.mount == r[1].start.mount;
-    err_t err = may_try ? send(r, 2, request, context) : ROUTE_MUST_ADVANCE;
+    err_t err = ROUTE_MUST_ADVANCE;
+    if (may_try)
+        err = send(r, 2, request, context);
     if (err != ROUTE_MUST_ADVANCE && err != E_BAD_SYSCALL)
         return err;
-    if ((err = advance_to_end(&r[0])) || (err = advance_to_end(&r[1])))
-        return err;
+    TRY(advance_to_end(&r[0]));
+    TRY(advance_to_end(&r[1]));
     r[0].start.follow = false;
-    return r[0].start.mount == r[1].start.mount ? send(r, 2, request, context) : E_CROSS_DEVICE;
+    if (r[0].start.mount != r[1].start.mount)
+        return E_CROSS_DEVICE;
+    return send(r, 2, request, context);
 }
 
 err_t path_call_pair(struct path_at from, struct path_at to, path_request *request, void *context)
@@ -501,9 +532,8 @@ __attribute__((noinline)) static err_t name_end(const struct route *r, char abso
     ASSERT(r->is_at_end);
     if (r->start.mount == OTHER_ROOT)
         return E_ACCESS;
-    err_t err = name_start(r, whole, &rest);
-    if (err || (err = path_name_append(whole, rest)))
-        return err;
+    TRY(name_start(r, whole, &rest));
+    TRY(path_name_append(whole, rest));
     return strlcpy(absolute, whole, PATH_MAX_BYTES) < PATH_MAX_BYTES ? E_OK : E_TOO_LONG;
 }
 
@@ -511,7 +541,9 @@ err_t path_resolve(struct path_at path, char absolute[PATH_MAX_BYTES])
 {
     struct route r;
     err_t err = begin(&r, path);
-    if (!err && !(err = advance_to_end(&r)))
+    if (!err)
+        err = advance_to_end(&r);
+    if (!err)
         err = name_end(&r, absolute);
     drop_directory(&r);
     return err;

@@ -11,6 +11,7 @@
 #include <abi/mounts.h>
 #include <base/assert.h>
 #include <base/format.h>
+#include <base/try.h>
 #include <idl/file.h>
 #include <idl/names.h>
 #include <os/syscall.h>
@@ -64,8 +65,11 @@ static err_t read_volume(handle_t root, uint32_t number, struct volume *v)
 {
     char link[LINK_BYTES], text[NAMES_READLINK_TARGET_MAX + 1], *rest = text;
     err_t err;
-    while ((err = names_readlink(root, DEADLINE_NEVER, link_of(number, link), text)) == E_INTERRUPTED)
-        continue;
+    for (;;) {
+        err = names_readlink(root, DEADLINE_NEVER, link_of(number, link), text);
+        if (err != E_INTERRUPTED)
+            break;
+    }
     if (err)
         return err == E_NO_ENTRY ? err : E_IO;
     *v = (struct volume){.number = number};
@@ -87,8 +91,10 @@ __attribute__((noinline)) static err_t read_volumes(void)
 {
     struct volume *list = NULL, *none = NULL, found;
     err_t err = E_OK;
-    for (uint32_t number = 0; number <= NUMBER_MAX && !err && !(err = read_volume(shoal_root(), number, &found));
-         number++) {
+    for (uint32_t number = 0; number <= NUMBER_MAX && !err; number++) {
+        err = read_volume(shoal_root(), number, &found);
+        if (err)
+            break;
         struct volume *v = malloc(sizeof *v);
         found.next = list;
         if (v)
@@ -96,7 +102,8 @@ __attribute__((noinline)) static err_t read_volumes(void)
         else
             err = E_NO_MEMORY;
     }
-    err = err == E_NO_ENTRY ? E_OK : err;
+    if (err == E_NO_ENTRY)
+        err = E_OK;
     if (err || !__atomic_compare_exchange_n(&volumes, &none, list, false, __ATOMIC_ACQ_REL, __ATOMIC_ACQUIRE))
         free_list(list);
     if (!err)
@@ -106,7 +113,9 @@ __attribute__((noinline)) static err_t read_volumes(void)
 
 static err_t learn(void)
 {
-    return __atomic_load_n(&are_known, __ATOMIC_ACQUIRE) || !shoal_root() ? E_OK : read_volumes();
+    if (__atomic_load_n(&are_known, __ATOMIC_ACQUIRE) || !shoal_root())
+        return E_OK;
+    return read_volumes();
 }
 
 void volumes_forget(void)
@@ -134,13 +143,17 @@ err_t shoal_root_add_volume(uint32_t number, const char *source, const char *tar
 
 err_t shoal_root_set_volume(const char *folder)
 {
-    return IS_UNDER(folder, MOUNT_DATA) ? shoal_root_add_volume(0, folder, MOUNT_DATA, 0) : E_INVALID;
+    if (!IS_UNDER(folder, MOUNT_DATA))
+        return E_INVALID;
+    return shoal_root_add_volume(0, folder, MOUNT_DATA, 0);
 }
 
 err_t shoal_root_volume(uint32_t number, char source_out[VOLUME_PATH_BYTES])
 {
     struct volume v;
-    const err_t err = number > NUMBER_MAX ? E_NO_ENTRY : read_volume(shoal_root(), number, &v);
+    err_t err = E_NO_ENTRY;
+    if (number <= NUMBER_MAX)
+        err = read_volume(shoal_root(), number, &v);
     if (!err)
         strcpy(source_out, v.source);
     return err;
@@ -178,8 +191,9 @@ static err_t copy_top(struct volume *v, handle_t fresh, handle_t *top_out)
         v->top = fresh;
     else if (fresh)
         os_handle_close(fresh);
-    const err_t err =
-        v->top ? os_handle_dup(v->top, RIGHT_CALL | RIGHT_DUP | RIGHT_TRANSFER | RIGHT_INFO, top_out) : E_GONE;
+    err_t err = E_GONE;
+    if (v->top)
+        err = os_handle_dup(v->top, RIGHT_CALL | RIGHT_DUP | RIGHT_TRANSFER | RIGHT_INFO, top_out);
     libc_unlock();
     if (err == E_GONE && v->top) /* the server has restarted */
         mount_forget_top();
@@ -206,8 +220,10 @@ static err_t open_top(struct volume *v, handle_t *top_out)
         *last_slash(path) = 0;
     o.flags |= v->flags & VOLUME_READ_ONLY ? OPEN_BIND_READ_ONLY : 0;
     const struct start source = {.mount = mount_of_source(v), .path = path};
-    const err_t err = mount_is_shared(source.mount) ? mount_send(&source, path_send_open, &o) : E_NO_ENTRY;
-    return err ? err : copy_top(v, o.handle, top_out);
+    if (!mount_is_shared(source.mount))
+        return E_NO_ENTRY;
+    TRY(mount_send(&source, path_send_open, &o));
+    return copy_top(v, o.handle, top_out);
 }
 
 /* A directory without a mark counts as reached through /data. */
@@ -216,8 +232,11 @@ static err_t volume_of(handle_t directory, struct volume **volume_out)
     uint32_t flags = 0;
     err_t err = E_OK;
     ASSERT(volumes);
-    while (directory && volumes->next && (err = file_flags(directory, DEADLINE_NEVER, 0, 0, &flags)) == E_INTERRUPTED)
-        continue;
+    while (directory && volumes->next) {
+        err = file_flags(directory, DEADLINE_NEVER, 0, 0, &flags);
+        if (err != E_INTERRUPTED)
+            break;
+    }
     if (err == E_GONE) /* the server has restarted */
         mount_forget_top();
     for (*volume_out = volumes; (*volume_out)->next && (*volume_out)->number != flags >> OPEN_BIND_SHIFT;)
@@ -230,10 +249,13 @@ err_t volumes_top(const struct start *s, handle_t *top_out)
     struct volume *v;
     *top_out = HANDLE_NONE;
     err_t err = learn();
-    if (err || !volumes || (err = volume_of(s->directory, &v)))
+    if (err || !volumes)
         return err;
+    TRY(volume_of(s->directory, &v));
     const bool is_in_source = s->mount == mount_of_source(v) && (s->directory || s->mount == DATA);
-    return is_in_source ? open_top(v, top_out) : E_OK;
+    if (is_in_source)
+        return open_top(v, top_out);
+    return E_OK;
 }
 
 /* Without a volume, or without a handle to it, the top is that of the cluster's /data. */
@@ -244,7 +266,11 @@ static uint64_t ask_top_inode(struct volume *v)
     if (v && open_top(v, &top))
         return 0;
     const struct start whole = {.mount = DATA, .path = MOUNT_DATA};
-    const err_t err = top ? handle_attributes(top, DEADLINE_NEVER, &a) : mount_send(&whole, path_send_attributes, &a);
+    err_t err;
+    if (top)
+        err = handle_attributes(top, DEADLINE_NEVER, &a);
+    else
+        err = mount_send(&whole, path_send_attributes, &a);
     if (top)
         os_handle_close(top);
     return err ? 0 : a.inode;
@@ -278,14 +304,19 @@ err_t volumes_route(struct start *s)
     const char *rest = NULL;
     err_t err = learn();
     struct volume *v = volumes;
-    while (v && !(rest = below(s->path, v->target)))
+    while (v) {
+        rest = below(s->path, v->target);
+        if (rest)
+            break;
         v = v->next;
+    }
     if (err || !v)
         return err;
     if (v->flags & VOLUME_FILE && rest[0])
         return E_NOT_DIRECTORY;
     s->mount = mount_of_source(v);
-    if ((err = open_top(v, &s->directory)) || !s->directory)
+    err = open_top(v, &s->directory);
+    if (err || !s->directory)
         return err;
     if (v->flags & VOLUME_FILE) {
         rest = last_slash(v->source);
@@ -310,8 +341,10 @@ err_t volumes_name(handle_t directory, char path[PATH_MAX_BYTES])
 {
     err_t err = learn();
     struct volume *v = volumes;
-    if (err || !v || (directory && (err = volume_of(directory, &v))))
+    if (err || !v)
         return err;
+    if (directory)
+        TRY(volume_of(directory, &v));
     while (v && !below(path, v->source))
         v = v->next;
     if (!v)
@@ -324,15 +357,20 @@ err_t volumes_translate(handle_t root, enum volume_side from, char *path, size_t
     struct volume v, inner = {0};
     uint32_t count = 0;
     err_t err = E_OK;
-    for (; count <= NUMBER_MAX && !(err = read_volume(root, count, &v)); count++)
+    for (; count <= NUMBER_MAX; count++) {
+        err = read_volume(root, count, &v);
+        if (err)
+            break;
         if (v.source[0] && below(path, from == VOLUME_SOURCE ? v.source : v.target))
             inner = v;
+    }
     if (err && err != E_NO_ENTRY)
         return err;
     if (!inner.source[0])
         return count ? E_UNREACHABLE : E_OK;
-    return from == VOLUME_SOURCE ? replace_head(path, capacity, inner.source, inner.target)
-                                 : replace_head(path, capacity, inner.target, inner.source);
+    if (from == VOLUME_SOURCE)
+        return replace_head(path, capacity, inner.source, inner.target);
+    return replace_head(path, capacity, inner.target, inner.source);
 }
 
 bool volumes_exist(void)

@@ -204,7 +204,8 @@ int claims_collect(struct claims *all, uint64_t made, struct epoll_event *events
         if (c == all->last)
             break;
         enqueue(all, dequeue(all));
-        first_kept = first_kept ? first_kept : c;
+        if (!first_kept)
+            first_kept = c;
     }
     return count;
 }
@@ -218,7 +219,8 @@ static void assert_rules(const struct claims *all)
     for (uint32_t group = 0; group < CLAIM_GROUPS; group++) {
         for (const struct claim *c = all->groups[group]; c; c = c->next_in_group, count++) {
             ASSERT(c->bit == 1ull << (CLAIM_FIRST_BIT + group) && (c->is_edge_triggered || !c->is_reported));
-            queued += c->is_queued;
+            if (c->is_queued)
+                queued++;
         }
     }
     for (const struct claim *c = all->first; c; c = c->next_queued, queued--)

@@ -17,8 +17,11 @@ int counter_open(enum counter_type type, uint32_t count, int flags)
     if (flags & ~(EFD_NONBLOCK | EFD_CLOEXEC))
         return libc_fail(EINVAL);
     err_t err = names_counter(mount_local_names(), DEADLINE_NEVER, type, count, &file);
-    if (err)
-        return err == E_FULL ? libc_fail(ENFILE) : libc_result(err);
+    if (err) {
+        if (err == E_FULL)
+            return libc_fail(ENFILE);
+        return libc_result(err);
+    }
     return fd_open(file, FILE_COUNTER, O_RDWR | flags, 0);
 }
 

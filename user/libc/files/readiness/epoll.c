@@ -169,8 +169,11 @@ static err_t subscribe(struct epoll *e, handle_t file, enum watch_action action,
     uint64_t server = 0;
     uint32_t events = translate(event->events, true);
     err_t err = file_watch(file, DEADLINE_NEVER, action, e->token, key, events, event->data.u64, &server, NULL);
-    if (err == E_NO_ENTRY && action == WATCH_ADD && !(err = add_set(e, file)))
-        err = file_watch(file, DEADLINE_NEVER, action, e->token, key, events, event->data.u64, &server, NULL);
+    if (err == E_NO_ENTRY && action == WATCH_ADD) {
+        err = add_set(e, file);
+        if (!err)
+            err = file_watch(file, DEADLINE_NEVER, action, e->token, key, events, event->data.u64, &server, NULL);
+    }
     if (!err && set_index(e, server) == e->set_count) /* a process that shares this instance made the set */
         err = add_set(e, file);
     *set_out = set_index(e, server);
@@ -236,8 +239,10 @@ static bool would_loop(const struct epoll *outer, struct epoll *inner, int depth
 {
     bool loops = inner == outer || depth > DEPTH_MAX;
     struct interest interest;
-    struct open_file *file;
-    for (uint32_t fd = 0; !loops && (file = next_nested(inner, &fd, &interest)); fd++) {
+    for (uint32_t fd = 0; !loops; fd++) {
+        struct open_file *file = next_nested(inner, &fd, &interest);
+        if (!file)
+            break;
         loops = would_loop(outer, file->epoll, depth + 1);
         file_release(file);
     }
@@ -364,7 +369,9 @@ int epoll_create1(int flags)
 
 int epoll_create(int size)
 {
-    return size > 0 ? epoll_create1(0) : libc_fail(EINVAL);
+    if (size > 0)
+        return epoll_create1(0);
+    return libc_fail(EINVAL);
 }
 
 /* ---- waiting ---- */
@@ -463,7 +470,8 @@ static bool is_ready(struct epoll *e, uint64_t bit, handle_t notification, int d
 static void spend_one_shot(struct epoll *e, uint32_t fd)
 {
     enter(e);
-    e->interests[fd].events = e->interests[fd].events & EPOLLONESHOT ? 0 : e->interests[fd].events;
+    if (e->interests[fd].events & EPOLLONESHOT)
+        e->interests[fd].events = 0;
     leave(e);
 }
 
@@ -471,9 +479,11 @@ __attribute__((noinline)) static int collect_nested(struct epoll *e, struct epol
                                                     handle_t notification)
 {
     struct interest interest;
-    struct open_file *file;
     int count = 0;
-    for (uint32_t fd = 0; count < most && (file = next_nested(e, &fd, &interest)); fd++) {
+    for (uint32_t fd = 0; count < most; fd++) {
+        struct open_file *file = next_nested(e, &fd, &interest);
+        if (!file)
+            break;
         if ((interest.events & EPOLLIN) && is_ready(file->epoll, NESTED_BIT, count ? HANDLE_NONE : notification, 1)) {
             events[count++] = (struct epoll_event){EPOLLIN, {.u64 = interest.data}};
             spend_one_shot(e, fd);
@@ -630,20 +640,23 @@ int epoll_wait(int epoll, struct epoll_event *events, int most, int timeout_ms)
 static bool is_ready(struct epoll *e, uint64_t bit, handle_t notification, int depth)
 {
     struct interest interest;
-    struct open_file *file;
     bool ready = depth > 2 * DEPTH_MAX;
     if (notification)
         __atomic_store_n(&e->polled, true, __ATOMIC_SEQ_CST);
     for (uint32_t set = 0; set < __atomic_load_n(&e->set_count, __ATOMIC_ACQUIRE); set++) {
         bool more = false;
         uint32_t bytes;
-        err_t err = e->sets[set].gone ? E_OK
-                                      : file_collect(e->sets[set].handle, DEADLINE_NEVER, 0, bit | PIPE_RING_NO_CLAIMS,
-                                                     notification, &more, NULL, 0, &bytes);
+        err_t err = E_OK;
+        if (!e->sets[set].gone)
+            err = file_collect(e->sets[set].handle, DEADLINE_NEVER, 0, bit | PIPE_RING_NO_CLAIMS, notification, &more,
+                               NULL, 0, &bytes);
         if (more || err == E_GONE)
             return true;
     }
-    for (uint32_t fd = 0; !ready && (file = next_nested(e, &fd, &interest)); fd++) {
+    for (uint32_t fd = 0; !ready; fd++) {
+        struct open_file *file = next_nested(e, &fd, &interest);
+        if (!file)
+            break;
         ready = (interest.events & EPOLLIN) && is_ready(file->epoll, bit, notification, depth + 1);
         file_release(file);
     }

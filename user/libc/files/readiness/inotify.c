@@ -26,8 +26,11 @@ int inotify_init1(int flags)
     if (flags & ~(IN_NONBLOCK | IN_CLOEXEC))
         return libc_fail(EINVAL);
     const err_t err = inotify_create(mount_local_names(), DEADLINE_NEVER, &is_movable, &queue);
-    if (err)
-        return err == E_FULL ? libc_fail(ENFILE) : libc_result(err);
+    if (err) {
+        if (err == E_FULL)
+            return libc_fail(ENFILE);
+        return libc_result(err);
+    }
     if (is_movable && shoal_level_is_below(LEVEL_SPECIAL_FILES)) {
         os_handle_close(queue);
         return libc_fail(ENOSYS);
@@ -69,8 +72,9 @@ int inotify_add_watch(int fd, const char *path, uint32_t mask)
         return -1;
     struct watching w = {.queue = file->handle, .mask = mask};
     const struct path_at at = {AT_FDCWD, path, mask & IN_DONT_FOLLOW ? FINAL_LINK : FINAL_TARGET};
-    const err_t err =
-        file_kind(file) == FILE_COUNTER ? path_call(at, FILE_IDS_WANT_READ, request_watch, &w) : E_INVALID;
+    err_t err = E_INVALID;
+    if (file_kind(file) == FILE_COUNTER)
+        err = path_call(at, FILE_IDS_WANT_READ, request_watch, &w);
     file_release(file);
     if (err)
         return libc_result(err == E_NOT_SUPPORTED ? E_FULL : err);
@@ -82,8 +86,9 @@ int inotify_rm_watch(int fd, int watch)
     struct open_file *file = file_for_io(fd);
     if (!file)
         return -1;
-    const err_t err =
-        file_kind(file) == FILE_COUNTER ? inotify_remove(file->handle, DEADLINE_NEVER, (uint32_t)watch) : E_INVALID;
+    err_t err = E_INVALID;
+    if (file_kind(file) == FILE_COUNTER)
+        err = inotify_remove(file->handle, DEADLINE_NEVER, (uint32_t)watch);
     file_release(file);
     return libc_result(err == E_BAD_SYSCALL ? E_INVALID : err);
 }

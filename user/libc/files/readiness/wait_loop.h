@@ -22,7 +22,9 @@ __attribute__((always_inline)) static inline err_t readiness_await(readiness_loo
                                                                    handle_t awaited, uint64_t deadline, int *ready_out)
 {
     volatile struct signal_control *control = signal_control_of(os_ipc_buffer());
-    err_t err = awaited || deadline == DEADLINE_POLL ? E_OK : readiness_thread_notification(&awaited);
+    err_t err = E_OK;
+    if (!awaited && deadline != DEADLINE_POLL)
+        err = readiness_thread_notification(&awaited);
     for (uint64_t bits = UINT64_MAX; err == E_OK;) {
         control->interrupt = INTERRUPT_NEVER;
         *ready_out = look_at(context, deadline == DEADLINE_POLL ? HANDLE_NONE : awaited, bits);
@@ -32,9 +34,13 @@ __attribute__((always_inline)) static inline err_t readiness_await(readiness_loo
         if (!readiness_recheck_at)
             readiness_recheck_at = os_deadline_ms(RECHECK_MS);
         uint64_t until = MIN(deadline, readiness_recheck_at);
-        err = control->due ? E_INTERRUPTED : os_wait(awaited, UINT64_MAX, until, &bits);
+        if (control->due)
+            err = E_INTERRUPTED;
+        else
+            err = os_wait(awaited, UINT64_MAX, until, &bits);
         if (err == E_TIMED_OUT) {
-            deadline = until == deadline ? DEADLINE_POLL : deadline; /* one last look */
+            if (until == deadline)
+                deadline = DEADLINE_POLL; /* one last look */
             readiness_recheck_at = 0;
             bits = UINT64_MAX;
             err = E_OK;

@@ -86,7 +86,11 @@ static err_t open_pseudo(const char *absolute, int flags, handle_t *out)
 int tty_open(const char *absolute, int flags)
 {
     handle_t handle;
-    err_t err = strcmp(absolute, "/dev/tty") == 0 ? open_controlling(&handle) : open_pseudo(absolute, flags, &handle);
+    err_t err;
+    if (strcmp(absolute, "/dev/tty") == 0)
+        err = open_controlling(&handle);
+    else
+        err = open_pseudo(absolute, flags, &handle);
     return libc_result(err) ? -1 : fd_open(handle, FILE_TERMINAL, flags & (O_ACCMODE | O_NONBLOCK | O_CLOEXEC), 0);
 }
 

@@ -5,6 +5,7 @@
 #include "credentials/credentials.h"
 
 #include <base/levels.h>
+#include <base/try.h>
 #include <control/cluster.h>
 #include <dirent.h>
 #include <errno.h>
@@ -22,8 +23,9 @@
 static err_t result(struct control *c, err_t err)
 {
     char text[CONTROL_TEXT_BYTES];
-    return err ? control_fail(c, err, "cannot change the account: %s", control_error_text(c->cluster, err, text))
-               : E_OK;
+    if (err)
+        return control_fail(c, err, "cannot change the account: %s", control_error_text(c->cluster, err, text));
+    return E_OK;
 }
 
 /* 0 for both if the key is absent. */
@@ -67,7 +69,9 @@ static err_t mark_ids(struct control *c, const char *path, bool by_name, uint8_t
     }
     if (directory)
         closedir(directory);
-    return error ? control_fail(c, E_IO, "cannot read %s: %s", path, strerror(error)) : E_OK;
+    if (error)
+        return control_fail(c, E_IO, "cannot read %s: %s", path, strerror(error));
+    return E_OK;
 }
 
 static err_t read_taken_ids(struct control *c, struct taken_ids *taken)
@@ -143,12 +147,15 @@ static err_t try_create(struct control *c, struct taken_ids *taken, const char *
     uint32_t id = 0, next;
     bool created;
     snprintf(group_key, sizeof group_key, GROUP_ID_KEYS "%s", name);
-    err_t err = read_number(c, group_key, &id, &revision);
-    if (err || revision)
-        return err ? err : control_fail(c, E_CONFLICT, "%s is already the name of a group", name);
-    err = read_number(c, ACCOUNT_NEXT_ID_KEY, &next, &revision);
-    next = revision ? next : OWNER_ACCOUNT_FIRST;
-    if (err || (err = choose_id(c, taken, home, &next, &id)))
+    TRY(read_number(c, group_key, &id, &revision));
+    if (revision)
+        return control_fail(c, E_CONFLICT, "%s is already the name of a group", name);
+    err_t err = read_number(c, ACCOUNT_NEXT_ID_KEY, &next, &revision);
+    if (!revision)
+        next = OWNER_ACCOUNT_FIRST;
+    if (!err)
+        err = choose_id(c, taken, home, &next, &id);
+    if (err)
         return err;
     snprintf(name_key, sizeof name_key, ACCOUNT_NAME_KEYS "%u", id);
     shoal_txn_begin(&txn);
@@ -181,8 +188,8 @@ static err_t mark_taken(struct control *c, uint32_t id)
 {
     char path[sizeof TAKEN_IDS + 16];
     snprintf(path, sizeof path, TAKEN_IDS "/%u", id);
-    const err_t err = account_make_directory(c, TAKEN_IDS, 0755, OWNER_ADMIN);
-    return err ? err : account_make_directory(c, path, 0755, OWNER_ADMIN);
+    TRY(account_make_directory(c, TAKEN_IDS, 0755, OWNER_ADMIN));
+    return account_make_directory(c, path, 0755, OWNER_ADMIN);
 }
 
 bool account_name_is_reserved(const char *name)
@@ -210,10 +217,14 @@ err_t account_find(struct control *c, const char *name, uint32_t *id_out)
     uint64_t revision;
     *id_out = 0;
     snprintf(key, sizeof key, ACCOUNT_ID_KEYS "%s", name);
-    const err_t err = strlen(name) > ACCOUNT_NAME_MAX ? E_OK : read_number(c, key, id_out, &revision);
+    err_t err = E_OK;
+    if (strlen(name) <= ACCOUNT_NAME_MAX)
+        err = read_number(c, key, id_out, &revision);
     if (!user_is_account(*id_out))
         *id_out = 0;
-    return err || !*id_out ? err : refuse_former_name(c, name, *id_out);
+    if (err || !*id_out)
+        return err;
+    return refuse_former_name(c, name, *id_out);
 }
 
 static err_t unmark_removed(struct control *c, uint32_t id)
@@ -234,19 +245,25 @@ err_t account_create(struct control *c, struct taken_ids *taken, const char *nam
         err = account_make_directory(c, ACCOUNT_HOMES, 0755, OWNER_ADMIN);
     snprintf(id_key, sizeof id_key, ACCOUNT_ID_KEYS "%s", name);
     snprintf(home, sizeof home, ACCOUNT_HOMES "/%s", name);
-    while (!err && !(err = read_number(c, id_key, id_out, &revision)) && !revision)
+    while (!err) {
+        err = read_number(c, id_key, id_out, &revision);
+        if (err || revision)
+            break;
         err = try_create(c, taken, name, id_key, home);
+    }
     if (!err && !user_is_account(*id_out))
         err = control_fail(c, E_CONFLICT, "the key %s holds no account's id", id_key);
     if (!err)
         err = refuse_former_name(c, name, *id_out);
     if (!err)
         err = mark_taken(c, *id_out);
-    return err ? err : account_make_directory(c, home, 0700, *id_out);
+    if (err)
+        return err;
+    return account_make_directory(c, home, 0700, *id_out);
 }
 
 err_t account_obtain(struct control *c, const char *name, uint32_t *id_out)
 {
-    const err_t err = account_create(c, &(struct taken_ids){0}, name, id_out);
-    return err ? err : unmark_removed(c, *id_out);
+    TRY(account_create(c, &(struct taken_ids){0}, name, id_out));
+    return unmark_removed(c, *id_out);
 }

@@ -14,6 +14,7 @@
 
 #include <abi/quotas.h>
 #include <base/levels.h>
+#include <base/try.h>
 #include <control/cluster.h>
 #include <control/processes.h>
 #include <errno.h>
@@ -41,7 +42,9 @@ struct record {
 static err_t result(struct control *c, err_t err)
 {
     char text[CONTROL_TEXT_BYTES];
-    return err ? control_fail(c, err, "cannot change the group: %s", control_error_text(c->cluster, err, text)) : E_OK;
+    if (err)
+        return control_fail(c, err, "cannot change the group: %s", control_error_text(c->cluster, err, text));
+    return E_OK;
 }
 
 static err_t read_record(struct control *c, const char *prefix, const char *subject, struct record *r)
@@ -97,8 +100,10 @@ static err_t leave(struct control *c, uint32_t group, const char *user)
     struct shoal_txn txn;
     bool is_done = false;
     err_t err = E_OK;
-    while (!err && !is_done && !(err = read_record(c, GROUP_LIST_KEYS, user, &account)) &&
-           group_list_has(&account.list, group)) {
+    while (!err && !is_done) {
+        err = read_record(c, GROUP_LIST_KEYS, user, &account);
+        if (err || !group_list_has(&account.list, group))
+            break;
         shoal_txn_begin(&txn);
         require_unchanged(&txn, &account);
         put_list(&txn, &account, group);
@@ -112,7 +117,9 @@ static err_t find_account(struct control *c, const char *name, char user_out[ID_
     uint32_t id;
     const err_t err = account_find(c, name, &id);
     snprintf(user_out, ID_TEXT_BYTES, "%u", id);
-    return err || id ? err : control_fail(c, E_NOT_FOUND, "there is no account '%s'; see `access list`", name);
+    if (err || id)
+        return err;
+    return control_fail(c, E_NOT_FOUND, "there is no account '%s'; see `access list`", name);
 }
 
 static err_t check_accounts(struct control *c, char *const *accounts)
@@ -132,8 +139,10 @@ static err_t join(struct control *c, const char *name, const char *member)
     bool is_done = false;
     err_t err = find_account(c, member, user);
     while (!err && !is_done) {
-        if ((err = find_group(c, name, &group)) || (err = read_record(c, GROUP_LIST_KEYS, user, &account)) ||
-            group_list_has(&account.list, group.list.ids[0]))
+        err = find_group(c, name, &group);
+        if (!err)
+            err = read_record(c, GROUP_LIST_KEYS, user, &account);
+        if (err || group_list_has(&account.list, group.list.ids[0]))
             return err;
         if (account.list.count == ACCOUNT_GROUPS_MAX)
             return control_fail(c, E_CONFLICT, "%s is in %u groups, which is the limit", member, ACCOUNT_GROUPS_MAX);
@@ -157,10 +166,12 @@ static err_t await_applied(struct control *c, uint32_t node, uint64_t index)
     if (err)
         return err;
     const uint64_t deadline = shoal_in_ms(NODE_MS);
-    while (
-        !(err = process_machine(service, deadline, NULL, &system, sizeof system, NULL, &status, sizeof status, NULL)) &&
-        status.applied < index && shoal_now_ns() < deadline)
+    for (;;) {
+        err = process_machine(service, deadline, NULL, &system, sizeof system, NULL, &status, sizeof status, NULL);
+        if (err || status.applied >= index || shoal_now_ns() >= deadline)
+            break;
         usleep(POLL_US);
+    }
     os_handle_close(service);
     return err || status.applied >= index ? err : E_TIMED_OUT;
 }
@@ -200,8 +211,11 @@ static err_t await_nodes(struct control *c, uint64_t index)
 {
     struct confirmation all = {.index = index};
     err_t err = control_nodes_read(c->cluster, shoal_in_ms(CLUSTER_LIMIT_MS), &all.nodes);
-    if (!err && !(all.is_missing = calloc(all.nodes.count + 1, sizeof *all.is_missing)))
-        err = E_NO_MEMORY;
+    if (!err) {
+        all.is_missing = calloc(all.nodes.count + 1, sizeof *all.is_missing);
+        if (!all.is_missing)
+            err = E_NO_MEMORY;
+    }
     if (!err) {
         (void)control_ask_each(c, all.nodes.count, confirm, &all);
         warn_of_missing(c, &all);
@@ -217,8 +231,11 @@ static err_t await_servers(struct control *c, const char *name)
     struct cluster_status own;
     struct record group;
     err_t err = read_record(c, GROUP_ID_KEYS, name, &group);
-    if (err || (err = shoal_cluster_status(c->cluster, shoal_in_ms(CLUSTER_LIMIT_MS), &own)) ||
-        (err = await_nodes(c, own.applied)))
+    if (!err)
+        err = shoal_cluster_status(c->cluster, shoal_in_ms(CLUSTER_LIMIT_MS), &own);
+    if (!err)
+        err = await_nodes(c, own.applied);
+    if (err)
         return control_fail(c, err, "the change is stored, but the nodes cannot confirm it: %s", shoal_error_text(err));
     usleep(GROUP_CACHE_MS * 1000);
     return E_OK;
@@ -228,7 +245,9 @@ static err_t take_over_images(struct control *c, uint32_t group, const char *mem
 {
     uint32_t user;
     const err_t err = account_find(c, member, &user);
-    const int error = err ? 0 : image_store_take_over(group, user);
+    int error = 0;
+    if (!err)
+        error = image_store_take_over(group, user);
     if (error)
         control_warn(c, "warning: %s may still own images of the group, so repeat this command later: %s", member,
                      image_store_error(error));
@@ -250,8 +269,12 @@ err_t group_remove(struct control *c, const char *name, char *const *accounts)
     err_t err = find_group(c, name, &group);
     if (!err)
         err = check_accounts(c, accounts);
-    for (char *const *member = accounts; !err && *member && !(err = find_account(c, *member, user)); member++)
+    for (char *const *member = accounts; !err && *member; member++) {
+        err = find_account(c, *member, user);
+        if (err)
+            break;
         err = leave(c, group.list.ids[0], user);
+    }
     if (!err)
         err = await_servers(c, name);
     while (!err && *accounts)
@@ -268,7 +291,9 @@ static err_t may_create(struct control *c, const char *name)
     if (!err && account_name_is_reserved(name))
         return control_fail(c, E_INVALID,
                             "a group's name cannot be root, admin, user or a number, or begin with a dot");
-    if (err || (err = result(c, control_level_read(c->cluster, &level))))
+    if (!err)
+        err = result(c, control_level_read(c->cluster, &level));
+    if (err)
         return err;
     if (level < LEVEL_GROUPS)
         return control_fail(c, E_CONFLICT, "groups need format level %u; run `upgrade finalize` first", LEVEL_GROUPS);
@@ -280,9 +305,8 @@ static err_t plan_name(struct control *c, const char *name, uint32_t id, struct 
 {
     char name_key[GROUP_KEY_BYTES];
     struct record group, account;
-    err_t err = read_record(c, GROUP_ID_KEYS, name, &group);
-    if (err || (err = read_record(c, ACCOUNT_ID_KEYS, name, &account)))
-        return err;
+    TRY(read_record(c, GROUP_ID_KEYS, name, &group));
+    TRY(read_record(c, ACCOUNT_ID_KEYS, name, &account));
     if (group.revision || account.revision)
         return control_fail(c, E_CONFLICT, "%s is already the name of %s", name,
                             group.revision ? "a group" : "an account");
@@ -308,7 +332,8 @@ static err_t draw_id(struct control *c, const char *name, uint32_t *id_out)
         snprintf(name_key, sizeof name_key, GROUP_NAME_KEYS "%u", *id_out);
         shoal_txn_begin(&txn);
         shoal_txn_if_absent(&txn, name_key);
-        if (!(err = plan_name(c, name, *id_out, &txn)))
+        err = plan_name(c, name, *id_out, &txn);
+        if (!err)
             err = commit(c, &txn, &is_done);
     }
     return err;
@@ -316,8 +341,8 @@ static err_t draw_id(struct control *c, const char *name, uint32_t *id_out)
 
 err_t group_create_bare(struct control *c, const char *name, uint32_t *id_out)
 {
-    const err_t err = may_create(c, name);
-    return err ? err : draw_id(c, name, id_out);
+    TRY(may_create(c, name));
+    return draw_id(c, name, id_out);
 }
 
 err_t group_rename(struct control *c, const char *old_name, const char *name)
@@ -326,11 +351,13 @@ err_t group_rename(struct control *c, const char *old_name, const char *name)
     struct shoal_txn txn;
     bool is_done = false;
     err_t err = may_create(c, name);
-    while (!err && !is_done && !(err = find_group(c, old_name, &old))) {
+    while (!err && !is_done) {
+        err = find_group(c, old_name, &old);
+        if (err)
+            break;
         shoal_txn_begin(&txn);
         require_unchanged(&txn, &old);
-        if ((err = plan_name(c, name, old.list.ids[0], &txn)))
-            return err;
+        TRY(plan_name(c, name, old.list.ids[0], &txn));
         shoal_txn_delete(&txn, SHOAL_THEN, old.key);
         err = commit(c, &txn, &is_done);
     }
@@ -359,7 +386,9 @@ err_t group_create(struct control *c, const char *name, char *const *accounts)
         err = draw_id(c, name, &id);
     if (!err && make_home(c, name, id))
         control_warn(c, "warning: the group gets no directory: %s", c->error);
-    return err ? err : group_add(c, name, accounts);
+    if (err)
+        return err;
+    return group_add(c, name, accounts);
 }
 
 /* ---- deleting ---- */
@@ -369,9 +398,14 @@ static err_t remove_everybody(struct control *c, uint32_t group)
     struct shoal_keys keys;
     struct shoal_key key;
     err_t err = shoal_keys_begin(&keys, c->cluster, GROUP_LIST_KEYS);
-    while (!err && !(err = shoal_keys_next(&keys, shoal_in_ms(CLUSTER_LIMIT_MS), &key)))
-        if ((err = leave(c, group, key.name + strlen(GROUP_LIST_KEYS))))
+    while (!err) {
+        err = shoal_keys_next(&keys, shoal_in_ms(CLUSTER_LIMIT_MS), &key);
+        if (err)
+            break;
+        err = leave(c, group, key.name + strlen(GROUP_LIST_KEYS));
+        if (err)
             return err;
+    }
     return result(c, err == E_NOT_FOUND ? E_OK : err);
 }
 
@@ -384,13 +418,12 @@ err_t group_delete(struct control *c, const char *name)
     bool is_done = false;
     err_t err = E_OK;
     while (!err && !is_done) {
-        if ((err = find_group(c, name, &group)) || (err = remove_everybody(c, group.list.ids[0])))
-            return err;
+        TRY(find_group(c, name, &group));
+        TRY(remove_everybody(c, group.list.ids[0]));
         snprintf(name_key, sizeof name_key, GROUP_NAME_KEYS "%u", group.list.ids[0]);
         shoal_txn_begin(&txn);
         require_unchanged(&txn, &group);
-        if ((err = site_group_prepare_removal(c, group.list.ids[0], &txn, &site_id)))
-            return err;
+        TRY(site_group_prepare_removal(c, group.list.ids[0], &txn, &site_id));
         site_change_remove(&site_id, &txn);
         shoal_txn_delete(&txn, SHOAL_THEN, group.key);
         shoal_txn_put(&txn, SHOAL_THEN, name_key, "", 0);
@@ -401,5 +434,7 @@ err_t group_delete(struct control *c, const char *name)
         }
         err = commit(c, &txn, &is_done);
     }
-    return err ? err : await_servers(c, name);
+    if (err)
+        return err;
+    return await_servers(c, name);
 }

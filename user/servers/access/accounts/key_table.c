@@ -29,7 +29,10 @@ err_t key_table_read(struct control *c, const char *prefix, struct key_table *ta
     size_t capacity = 0;
     *table_out = (struct key_table){0};
     err_t err = shoal_keys_begin(&keys, c->cluster, prefix);
-    while (!err && !(err = shoal_keys_next(&keys, shoal_in_ms(CLUSTER_LIMIT_MS), &key))) {
+    while (!err) {
+        err = shoal_keys_next(&keys, shoal_in_ms(CLUSTER_LIMIT_MS), &key);
+        if (err)
+            break;
         uint32_t bytes = 0;
         uint64_t revision;
         err = cluster_get_local(c->cluster, shoal_in_ms(CLUSTER_LIMIT_MS), key.name, &revision, value, SHOAL_VALUE_MAX,

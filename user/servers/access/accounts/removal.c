@@ -9,6 +9,7 @@
 #include <abi/signal.h>
 #include <base/assert.h>
 #include <base/levels.h>
+#include <base/try.h>
 #include <control/cluster.h>
 #include <control/jobs.h>
 #include <control/processes.h>
@@ -41,7 +42,9 @@ static err_t mark(struct removal *r, const char *value)
     if (!err && level >= LEVEL_RECOVERY)
         err = shoal_put(c->cluster, shoal_in_ms(CLUSTER_LIMIT_MS), os_account_removed_key(r->who.account, key), value,
                         (uint32_t)strlen(value), SHOAL_ANY_REVISION, NULL);
-    return err ? control_fail(c, err, "%s", control_error_text(c->cluster, err, text)) : E_OK;
+    if (err)
+        return control_fail(c, err, "%s", control_error_text(c->cluster, err, text));
+    return E_OK;
 }
 
 static bool is_to_end(const struct removal *r, const struct job_summary *job)
@@ -53,7 +56,10 @@ static void stop_job(const struct job_summary *job, void *context)
 {
     struct removal *r = context;
     struct job_row row = job->row;
-    if (!is_to_end(r, job) || row.state == JOB_STOPPING || (r->err = control_job_stop(r->control, &row)))
+    if (!is_to_end(r, job) || row.state == JOB_STOPPING)
+        return;
+    r->err = control_job_stop(r->control, &row);
+    if (r->err)
         return;
     control_warn(r->control, "stopped job %llu (%s)", (unsigned long long)row.id, row.name);
     r->ended++;
@@ -69,8 +75,8 @@ static void await_job(const struct job_summary *job, void *context)
 
 static err_t each_job(struct removal *r, control_summary_visit *visit)
 {
-    const err_t err = control_jobs_query(r->control, &(struct control_job_filter){.state = "active"}, visit, r);
-    return err ? err : r->err;
+    TRY(control_jobs_query(r->control, &(struct control_job_filter){.state = "active"}, visit, r));
+    return r->err;
 }
 
 /* With the account's own rights, a signal to everybody reaches exactly its processes. */
@@ -78,7 +84,9 @@ static err_t kill_on_node(struct control *c, const struct removal *r, uint32_t n
 {
     handle_t service;
     err_t err = control_process_service(c, node, &service);
-    if (err || (err = os_login(r->who.cluster, shoal_in_ms(NODE_MS), &service)))
+    if (!err)
+        err = os_login(r->who.cluster, shoal_in_ms(NODE_MS), &service);
+    if (err)
         return err == E_NOT_FOUND ? E_NOT_DELIVERED : err;
     err = process_signal(service, shoal_in_ms(NODE_MS), -1, SIGKILL, 0);
     os_handle_close(service);
@@ -128,7 +136,8 @@ static void report_sweep(struct removal *r, const struct sweep *s)
     for (uint32_t row = 0; row < s->nodes.count; row++) {
         const uint32_t node = s->nodes.rows[row].node;
         const err_t err = s->outcomes[row];
-        r->ended += !err;
+        if (!err)
+            r->ended++;
         if (!err)
             node_set_add(&o.killed, node);
         else if (err != E_NOT_FOUND)
@@ -146,9 +155,14 @@ static err_t kill_processes(struct removal *r)
     struct sweep s = {.removal = r};
     char text[CONTROL_TEXT_BYTES];
     err_t err = control_nodes_read(c->cluster, shoal_in_ms(CLUSTER_LIMIT_MS), &s.nodes);
-    if (!err && !(s.outcomes = calloc(s.nodes.count + 1, sizeof *s.outcomes)))
-        err = E_NO_MEMORY;
-    if (!err && !(err = role_open(&r->who))) {
+    if (!err) {
+        s.outcomes = calloc(s.nodes.count + 1, sizeof *s.outcomes);
+        if (!s.outcomes)
+            err = E_NO_MEMORY;
+    }
+    if (!err)
+        err = role_open(&r->who);
+    if (!err) {
         ASSERT(user_is_account(r->who.account));
         (void)control_ask_each(c, s.nodes.count, sweep_node, &s);
         report_sweep(r, &s);
@@ -156,13 +170,16 @@ static err_t kill_processes(struct removal *r)
     }
     free(s.outcomes);
     free(s.nodes.rows);
-    return err ? control_fail(c, err, "%s", control_error_text(c->cluster, err, text)) : E_OK;
+    if (err)
+        return control_fail(c, err, "%s", control_error_text(c->cluster, err, text));
+    return E_OK;
 }
 
 static void count_job(const struct job_summary *job, void *context)
 {
     struct removal *r = context;
-    r->unfinished += is_to_end(r, job);
+    if (is_to_end(r, job))
+        r->unfinished++;
 }
 
 err_t account_close(struct control *c, const char *name, uint32_t id)

@@ -34,7 +34,9 @@ err_t account_move_home(struct control *c, const char *old_name, const char *nam
     }
     if (is_done && !S_ISLNK(old))
         is_done = symlink(name, from) == 0;
-    return is_done ? E_OK : control_fail(c, E_IO, "cannot move %s to %s: %s", from, to, strerror(errno));
+    if (is_done)
+        return E_OK;
+    return control_fail(c, E_IO, "cannot move %s to %s: %s", from, to, strerror(errno));
 }
 
 err_t account_rename(struct control *c, uint32_t id, const char *old_name, const char *name)
@@ -58,5 +60,7 @@ err_t account_rename(struct control *c, uint32_t id, const char *old_name, const
     shoal_txn_put(&txn, SHOAL_THEN, id_key, digits, strlen(digits));
     shoal_txn_put(&txn, SHOAL_THEN, name_key, name, strlen(name));
     err = shoal_txn_commit(&txn, c->cluster, shoal_in_ms(CLUSTER_LIMIT_MS), &is_done, NULL);
-    return err || is_done ? enrolment_result(c, err) : control_fail(c, E_CONFLICT, "the name was taken meanwhile");
+    if (err || is_done)
+        return enrolment_result(c, err);
+    return control_fail(c, E_CONFLICT, "the name was taken meanwhile");
 }

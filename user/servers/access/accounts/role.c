@@ -75,9 +75,12 @@ err_t role_spawn(const struct identity *who, struct spawn *spawn, struct spawned
     const bool has_admin_handle = who->cluster && who->cluster == os_startup_handle(STARTUP_CLUSTER);
     ASSERT(role != ROLE_NONE && (role == ROLE_ADMIN || !has_admin_handle));
     uint32_t rights = RIGHT_DUP | RIGHT_TRANSFER | RIGHT_INFO | (role == ROLE_ADMIN ? RIGHT_LOG | RIGHT_POWER : 0);
-    spawn->path = spawn->path ? spawn->path : spawn->arguments[0];
-    spawn->environment = spawn->environment ? spawn->environment : environ;
-    spawn->directory = spawn->directory ? spawn->directory : ROLES_HOME;
+    if (!spawn->path)
+        spawn->path = spawn->arguments[0];
+    if (!spawn->environment)
+        spawn->environment = environ;
+    if (!spawn->directory)
+        spawn->directory = ROLES_HOME;
     spawn->deadline = os_deadline_ms(SPAWN_LIMIT_MS);
     spawn->handles[STARTUP_CLUSTER] = who->cluster;
     spawn->no_cluster = !who->cluster; /* or the child would inherit the admin's handle */

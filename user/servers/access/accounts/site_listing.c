@@ -36,7 +36,8 @@ static err_t read_rows(struct control *c, const char *keys, struct rows *rows)
     err_t err = key_table_read(c, keys, &rows->table);
     if (err)
         return err;
-    if (!(rows->at = calloc(rows->table.count + 1, sizeof *rows->at)))
+    rows->at = calloc(rows->table.count + 1, sizeof *rows->at);
+    if (!rows->at)
         return enrolment_result(c, E_NO_MEMORY);
     for (size_t i = 0; !err && i < rows->table.count; i++) {
         rows->at[i].id = (uint32_t)strtoul(rows->table.rows[i].name, NULL, 10);
@@ -111,7 +112,9 @@ static err_t list(struct control *c, void (*show)(const struct rows *, const str
 {
     struct rows users = {0}, groups = {0};
     err_t err = read_rows(c, SITE_USER_KEYS, &users);
-    if (!err && !(err = read_rows(c, SITE_GROUP_KEYS, &groups)))
+    if (!err)
+        err = read_rows(c, SITE_GROUP_KEYS, &groups);
+    if (!err)
         show(&users, &groups, to);
     key_table_free(&users.table);
     key_table_free(&groups.table);

@@ -7,6 +7,7 @@
 #include "credentials/enrolment.h"
 
 #include <base/assert.h>
+#include <base/try.h>
 #include <os/account.h>
 #include <stdlib.h>
 
@@ -63,7 +64,9 @@ static err_t require_group(struct control *c, uint32_t group, struct shoal_txn *
     char key[GROUP_KEY_BYTES], name[SITE_RECORD_BYTES];
     snprintf(key, sizeof key, GROUP_NAME_KEYS "%u", group);
     const err_t err = depend_on(c, key, txn, name);
-    return err || name[0] ? err : control_fail(c, E_CONFLICT, "the group was deleted meanwhile");
+    if (err || name[0])
+        return err;
+    return control_fail(c, E_CONFLICT, "the group was deleted meanwhile");
 }
 
 static err_t refuse_taken(struct control *c, const struct kind *kind, uint32_t site_id, uint32_t holder)
@@ -81,9 +84,9 @@ static err_t plan_record(struct control *c, const struct kind *kind, uint32_t id
     char holder_key[SITE_KEY_BYTES], holder[SITE_RECORD_BYTES];
     const uint32_t site_id = (uint32_t)strtoul(record, NULL, 10);
     snprintf(holder_key, sizeof holder_key, "%s%u", kind->holder_keys, site_id);
-    err_t err = depend_on(c, holder_key, txn, holder);
-    if (err || (id_is_group(id) && (err = require_group(c, id, txn))))
-        return err;
+    TRY(depend_on(c, holder_key, txn, holder));
+    if (id_is_group(id))
+        TRY(require_group(c, id, txn));
     if (holder[0] && strtoul(holder, NULL, 10) != id)
         return refuse_taken(c, kind, site_id, (uint32_t)strtoul(holder, NULL, 10));
     if (change->old_holder_key[0] && strcmp(change->old_holder_key, holder_key) != 0)
@@ -104,14 +107,18 @@ static err_t store(struct control *c, const struct kind *kind, uint32_t id, cons
         err_t err = prepare(c, kind, id, &txn, &change);
         if (err || (!record && !change.old_holder_key[0]))
             return err;
-        if (!record)
+        if (!record) {
             site_change_remove(&change, &txn);
-        else if ((err = plan_record(c, kind, id, record, &change, &txn)))
-            return err;
-        if ((err = shoal_txn_commit(&txn, c->cluster, shoal_in_ms(CLUSTER_LIMIT_MS), &is_done, NULL)))
+        } else {
+            TRY(plan_record(c, kind, id, record, &change, &txn));
+        }
+        err = shoal_txn_commit(&txn, c->cluster, shoal_in_ms(CLUSTER_LIMIT_MS), &is_done, NULL);
+        if (err)
             return enrolment_result(c, err);
     }
-    return is_done ? E_OK : control_fail(c, E_CONFLICT, "other commands are changing this site id; try again");
+    if (is_done)
+        return E_OK;
+    return control_fail(c, E_CONFLICT, "other commands are changing this site id; try again");
 }
 
 err_t site_user_store(struct control *c, uint32_t user, const struct site_user *record)

@@ -70,7 +70,9 @@ int group_main(int argc, char **argv)
         if (!cli_parse(&p, NULL, argv + 1))
             return cli_usage(&p, usage);
         err_t error = enrolment_begin(&control);
-        if (error || (error = changes[i].run(&control, p.operands[0], p.operands + 1)))
+        if (!error)
+            error = changes[i].run(&control, p.operands[0], p.operands + 1);
+        if (error)
             errx(error == E_INVALID ? 2 : 1, "%s", control.error);
         control_event_report_command(0, argc + 2, argv - 2);
         return 0;

@@ -69,10 +69,11 @@ static void check(err_t error)
 static const char *read_input(uint32_t bytes_max)
 {
     static char *text; /* lasts as long as the command */
-    if (!(text = calloc(1, bytes_max + 1)))
+    text = calloc(1, bytes_max + 1);
+    if (!text)
         errx(1, "out of memory");
     size_t used = 0;
-    for (int c; (c = getchar()) != EOF;) {
+    for (int c = getchar(); c != EOF; c = getchar()) {
         if (used == bytes_max)
             errx(2, "the input is longer than %u bytes", bytes_max);
         if (c != 0 && (used > 0 || c < 0x80))

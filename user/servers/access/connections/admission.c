@@ -70,7 +70,8 @@ bool admission_assign(struct ticket *ticket, uint32_t user)
     for (const struct ticket *other = a->assigned; other; other = other->next) {
         ASSERT(other != ticket);
         use.used++;
-        use.held += other->user == user;
+        if (other->user == user)
+            use.held++;
     }
     const bool is_granted = os_share_grants(user, use, 1, a->resource);
     if (is_granted) {

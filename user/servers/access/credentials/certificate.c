@@ -65,7 +65,10 @@ static bool parse_chain(const char *pem, struct certificate *certificate)
     BIO *text = BIO_new_mem_buf(pem, -1);
     certificate->issuers = sk_X509_new_null();
     bool parsed = text && certificate->issuers;
-    for (const char *at = pem; parsed && (at = strstr(at, BEGINNING "-----")); at++) {
+    for (const char *at = pem; parsed; at++) {
+        at = strstr(at, BEGINNING "-----");
+        if (!at)
+            break;
         X509 *link = PEM_read_bio_X509(text, NULL, certificate_refuse_password, NULL);
         parsed = link && sk_X509_push(certificate->issuers, link);
         if (!parsed)

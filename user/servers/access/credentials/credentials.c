@@ -82,11 +82,14 @@ enum secret_state secret_obtain(const char *cluster_key, bool (*generate)(char t
     const bool kept = temporary_read(path, text);
     if (!kept && !generate(text))
         return SECRET_FAILED;
-    err_t err = kept ? E_OK : shoal_cluster_wait(shoal_cluster(), shoal_in_ms(READ_LIMIT_MS));
+    err_t err = E_OK;
+    if (!kept)
+        err = shoal_cluster_wait(shoal_cluster(), shoal_in_ms(READ_LIMIT_MS));
+    if (!err && !has_quorum())
+        err = E_NOT_DELIVERED;
     if (!err)
-        err = has_quorum() ? shoal_put(shoal_cluster(), shoal_in_ms(CLUSTER_LIMIT_MS), cluster_key, text, strlen(text),
-                                       SHOAL_ABSENT, NULL)
-                           : E_NOT_DELIVERED;
+        err = shoal_put(shoal_cluster(), shoal_in_ms(CLUSTER_LIMIT_MS), cluster_key, text, strlen(text), SHOAL_ABSENT,
+                        NULL);
     if (!err || err == E_CONFLICT)
         unlink(path);
     if (err == E_CONFLICT) /* another server was first */

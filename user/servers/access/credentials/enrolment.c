@@ -5,6 +5,7 @@
 #include "self_service.h"
 
 #include <base/assert.h>
+#include <base/try.h>
 #include <control/cluster.h>
 #include <os/account.h>
 #include <os/account_site.h>
@@ -70,7 +71,9 @@ static err_t ask(struct control *c, const struct identity *who, struct self_requ
         return control_fail(c, err, "this command needs all of the account's permissions");
     if (err)
         return control_fail(c, err, "the access server did not answer: %s", shoal_error_text(err));
-    return answer_out->err ? control_fail(c, answer_out->err, "%s", answer_out->error) : E_OK;
+    if (answer_out->err)
+        return control_fail(c, answer_out->err, "%s", answer_out->error);
+    return E_OK;
 }
 
 static err_t ask_for_change(struct control *c, const struct identity *who, enum self_action action,
@@ -90,9 +93,13 @@ static err_t ask_for_list(struct control *c, const struct identity *who, enrolme
     struct self_request request = {.action = SELF_LIST};
     struct self_answer answer = {.count = SELF_PAGE};
     err_t err = E_OK;
-    for (; answer.count == SELF_PAGE && !(err = ask(c, who, &request, &answer)); request.skipped += SELF_PAGE)
+    for (; answer.count == SELF_PAGE; request.skipped += SELF_PAGE) {
+        err = ask(c, who, &request, &answer);
+        if (err)
+            break;
         for (uint32_t i = 0; i < answer.count; i++)
             visit(who, answer.texts[i], context);
+    }
     return err;
 }
 
@@ -118,8 +125,9 @@ static err_t read_identity(struct control *c, const char *key, struct identity *
 err_t enrolment_next(struct control *c, struct shoal_keys *keys, struct shoal_key *key, struct identity *who_out)
 {
     for (;;) {
-        err_t err = shoal_keys_next(keys, shoal_in_ms(CLUSTER_LIMIT_MS), key);
-        if (err || (err = read_identity(c, key->name, who_out)) != E_NOT_FOUND)
+        TRY(shoal_keys_next(keys, shoal_in_ms(CLUSTER_LIMIT_MS), key));
+        err_t err = read_identity(c, key->name, who_out);
+        if (err != E_NOT_FOUND)
             return err;
     }
 }
@@ -138,14 +146,13 @@ static err_t store(struct control *c, const char *kind, const char *digest, cons
                  who->is_self_service, who->expires_s);
         return holdings_add(c, who, key, record);
     }
-    err_t err = who->role == ROLE_ACCOUNT ? account_obtain(c, who->name, &account) : E_OK;
-    if (err)
-        return err;
+    if (who->role == ROLE_ACCOUNT)
+        TRY(account_obtain(c, who->name, &account));
     if (account)
         snprintf(record, sizeof record, "account %s %u", who->name, account);
     else
         snprintf(record, sizeof record, "%s %s", role_name(who->role), who->name);
-    err = shoal_put(c->cluster, shoal_in_ms(CLUSTER_LIMIT_MS), key, record, strlen(record), SHOAL_ABSENT, NULL);
+    err_t err = shoal_put(c->cluster, shoal_in_ms(CLUSTER_LIMIT_MS), key, record, strlen(record), SHOAL_ABSENT, NULL);
     struct identity known = *who;
     if (err == E_CONFLICT)
         err = read_identity(c, key, &known);
@@ -224,14 +231,18 @@ static err_t store_new_token(struct control *c, const struct identity *who, char
 
 err_t enrolment_add_token(struct control *c, const struct identity *who, char token_out[DIGEST_TEXT_BYTES])
 {
-    return is_asking(who) ? ask_for_change(c, who, SELF_ADD_TOKEN, "", token_out) : store_new_token(c, who, token_out);
+    if (is_asking(who))
+        return ask_for_change(c, who, SELF_ADD_TOKEN, "", token_out);
+    return store_new_token(c, who, token_out);
 }
 
 err_t enrolment_add_link(struct control *c, const struct identity *who, char token_out[DIGEST_TEXT_BYTES])
 {
     struct identity link = *who;
     link.expires_s = (uint64_t)time(NULL) + LINK_HOURS * 3600ull;
-    return is_asking(who) ? ask_for_change(c, who, SELF_ADD_LINK, "", token_out) : store_new_token(c, &link, token_out);
+    if (is_asking(who))
+        return ask_for_change(c, who, SELF_ADD_LINK, "", token_out);
+    return store_new_token(c, &link, token_out);
 }
 
 enum match { BY_NAME, BY_CREDENTIAL };
@@ -245,14 +256,18 @@ static err_t revoke_all(struct control *c, enum match match, const char *text, u
     struct identity who;
     bool found = false;
     err_t err = shoal_keys_begin(&keys, c->cluster, CREDENTIAL_PREFIX);
-    while (!err && !(err = enrolment_next(c, &keys, &key, &who))) {
+    while (!err) {
+        err = enrolment_next(c, &keys, &key, &who);
+        if (err)
+            break;
         char shown[DIGEST_TEXT_BYTES];
         if (strcmp(match == BY_NAME ? who.name : enrolment_show(key.name, shown), text) != 0 &&
             !(account && who.account == account))
             continue;
         found = true;
         err = shoal_delete(c->cluster, shoal_in_ms(CLUSTER_LIMIT_MS), key.name, SHOAL_ANY_REVISION);
-        err = err == E_NOT_FOUND ? E_OK : err;
+        if (err == E_NOT_FOUND)
+            err = E_OK;
     }
     if (err != E_NOT_FOUND)
         return enrolment_result(c, err);
@@ -263,10 +278,14 @@ err_t enrolment_revoke(struct control *c, const struct identity *caller, const c
 {
     if (is_asking(caller))
         return ask_for_change(c, caller, SELF_REVOKE, credential, (char[DIGEST_TEXT_BYTES]){0});
-    const err_t err =
-        caller->is_self_service ? holdings_revoke(c, caller, credential) : revoke_all(c, BY_CREDENTIAL, credential, 0);
-    return err == E_NOT_FOUND ? control_fail(c, err, "no such credential: '%.64s'; see `access list`", credential)
-                              : err;
+    err_t err;
+    if (caller->is_self_service)
+        err = holdings_revoke(c, caller, credential);
+    else
+        err = revoke_all(c, BY_CREDENTIAL, credential, 0);
+    if (err != E_NOT_FOUND)
+        return err;
+    return control_fail(c, err, "no such credential: '%.64s'; see `access list`", credential);
 }
 
 /* An account without credentials may still have work, so a removal can be repeated. */
@@ -275,7 +294,9 @@ err_t enrolment_remove(struct control *c, const char *name, bool stops)
     uint32_t account;
     bool had_work = false;
     err_t err = account_find(c, name, &account);
-    if (err || (account && (err = holdings_freeze(c, account)))) /* or it could add a key behind the revocation */
+    if (!err && account)
+        err = holdings_freeze(c, account);
+    if (err) /* or it could add a key behind the revocation */
         return err;
     err = revoke_all(c, BY_NAME, name, account);
     if (err && err != E_NOT_FOUND)
@@ -286,7 +307,9 @@ err_t enrolment_remove(struct control *c, const char *name, bool stops)
         err = account_end_work(c, name, account, &had_work);
     else if (account && had_credentials)
         err = account_close(c, name, account);
-    return err || had_credentials || had_work ? err : control_fail(c, E_NOT_FOUND, NO_CREDENTIAL, name);
+    if (err || had_credentials || had_work)
+        return err;
+    return control_fail(c, E_NOT_FOUND, NO_CREDENTIAL, name);
 }
 
 err_t enrolment_each(struct control *c, const struct identity *caller, enrolment_visit *visit, void *context)
@@ -302,9 +325,13 @@ err_t enrolment_each(struct control *c, const struct identity *caller, enrolment
     if (getenv("api_token_sha256"))
         visit(&configured, "api_token_sha256", context);
     err_t err = shoal_keys_begin(&keys, c->cluster, CREDENTIAL_PREFIX);
-    while (!err && !(err = enrolment_next(c, &keys, &key, &who)))
+    while (!err) {
+        err = enrolment_next(c, &keys, &key, &who);
+        if (err)
+            break;
         if (!identity_has_expired(&who))
             visit(&who, enrolment_show(key.name, (char[DIGEST_TEXT_BYTES]){0}), context);
+    }
     return enrolment_result(c, err == E_NOT_FOUND ? E_OK : err);
 }
 

@@ -8,6 +8,7 @@
 
 #include <base/assert.h>
 #include <base/levels.h>
+#include <base/try.h>
 #include <control/cluster.h>
 #include <control/events.h>
 #include <os/account.h>
@@ -38,8 +39,10 @@ struct holdings {
 
 static void count(struct holdings *h, const struct shoal_key *key)
 {
-    h->keys += credential_is_of_kind(key->name, "ssh");
-    h->tokens += credential_is_of_kind(key->name, "token");
+    if (credential_is_of_kind(key->name, "ssh"))
+        h->keys++;
+    if (credential_is_of_kind(key->name, "token"))
+        h->tokens++;
     if (credential_is_of_kind(key->name, "link") && (!h->links++ || key->revision < h->oldest_revision)) {
         h->oldest_revision = key->revision;
         strlcpy(h->oldest_link, key->name, sizeof h->oldest_link);
@@ -53,11 +56,15 @@ static err_t survey(struct control *c, const struct change *change, struct holdi
     struct shoal_key key;
     struct identity owner;
     err_t err = shoal_keys_begin(&keys, c->cluster, CREDENTIAL_PREFIX);
-    while (!err && !(err = enrolment_next(c, &keys, &key, &owner))) {
+    while (!err) {
+        err = enrolment_next(c, &keys, &key, &owner);
+        if (err)
+            break;
         const bool is_own = owner.role == change->who->role && strcmp(owner.name, change->who->name) == 0;
         if (identity_has_expired(&owner)) {
             err = shoal_delete(c->cluster, shoal_in_ms(CLUSTER_LIMIT_MS), key.name, SHOAL_ANY_REVISION);
-            err = err == E_NOT_FOUND ? E_OK : err;
+            if (err == E_NOT_FOUND)
+                err = E_OK;
             continue;
         }
         if (is_own)
@@ -152,15 +159,20 @@ static err_t attempt(struct control *c, const struct change *change, bool *is_do
     err_t err = depend_on(c, os_account_removed_key(change->who->account, mark), &txn, &is_removed, value);
     if (is_removed)
         return control_fail(c, E_NO_RIGHT, "the account %s was removed; ask an admin", change->who->name);
-    if (err || (err = depend_on(c, guard, &txn, &(bool){false}, value)) || (err = survey(c, change, &h)))
+    if (!err)
+        err = depend_on(c, guard, &txn, &(bool){false}, value);
+    if (!err)
+        err = survey(c, change, &h);
+    if (err)
         return enrolment_result(c, err);
     if (change->key && h.found_count && !h.is_taken) {
         *is_done_out = true;
         return E_OK;
     }
-    err = change->key ? plan_addition(c, change, &h, &txn) : plan_removal(c, &h, &txn);
-    if (err)
-        return err;
+    if (change->key)
+        TRY(plan_addition(c, change, &h, &txn));
+    else
+        TRY(plan_removal(c, &h, &txn));
     const bool is_link = credential_is_of_kind(change->key ? change->key : h.found[0], "link");
     const uint64_t number = is_link ? 0 : count_today(value);
     shoal_txn_put(&txn, SHOAL_THEN, guard, value, strlen(value));
@@ -176,8 +188,9 @@ static err_t apply(struct control *c, const struct change *change)
     err_t err = enrolment_require_level(c, LEVEL_SELF_SERVICE, "this");
     for (uint32_t i = 0; !err && !is_done && i < ATTEMPTS; i++)
         err = attempt(c, change, &is_done);
-    return err || is_done ? err
-                          : control_fail(c, E_CONFLICT, "other requests are changing these credentials; try again");
+    if (err || is_done)
+        return err;
+    return control_fail(c, E_CONFLICT, "other requests are changing these credentials; try again");
 }
 
 err_t holdings_add(struct control *c, const struct identity *who, const char *key, const char *record)

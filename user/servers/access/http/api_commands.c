@@ -51,7 +51,9 @@ static err_t start(struct command *c, const struct identity *who, const char *ad
     }
     for (uint32_t fd = 0; fd <= STREAMS; fd++)
         os_spawn_fd(&spawn, fd, shoal_fd_handle(ends[fd]));
-    err_t err = ends[0] < 0 || ends[STREAMS] < 0 ? E_FULL : role_spawn(who, &spawn, &c->process);
+    err_t err = E_FULL;
+    if (ends[0] >= 0 && ends[STREAMS] >= 0)
+        err = role_spawn(who, &spawn, &c->process);
     for (int fd = 0; fd <= STREAMS; fd++)
         close(ends[fd]);
     return err;

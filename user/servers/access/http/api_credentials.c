@@ -21,7 +21,7 @@ void api_site_ids(struct exchange *x)
 static bool read_fields(struct exchange *x, yyjson_val *body, struct identity *who, const char **key_out)
 {
     yyjson_obj_iter fields = yyjson_obj_iter_with(body);
-    for (yyjson_val *field; (field = yyjson_obj_iter_next(&fields));) {
+    for (yyjson_val *field = yyjson_obj_iter_next(&fields); field; field = yyjson_obj_iter_next(&fields)) {
         const char *name = yyjson_get_str(field), *value = yyjson_get_str(yyjson_obj_iter_get_val(field));
         if (!value)
             return refuse(x, 400, "%s must be a string", name);
@@ -64,7 +64,8 @@ void api_credential_revoke(struct exchange *x)
     char credential[SHOAL_KEY_MAX + 1];
     if (!query_text(x, "credential", credential) || !controlled(x, enrolment_begin_as(&x->control, &caller)))
         return;
-    for (char *space = credential; (space = strchr(space, ' '));) /* a fingerprint was pasted into the query */
+    for (char *space = strchr(credential, ' '); space;
+         space = strchr(space, ' ')) /* a fingerprint was pasted into the query */
         *space = '+';
     if (!credential[0]) {
         refuse(x, 400, "the parameter credential is missing");

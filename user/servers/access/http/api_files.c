@@ -77,7 +77,11 @@ static void list_directory(struct exchange *x, const char *path)
         return;
     }
     json_array(&x->json, NULL);
-    for (const struct dirent *entry; errno = 0, (entry = readdir(directory));) {
+    for (;;) {
+        errno = 0;
+        const struct dirent *entry = readdir(directory);
+        if (!entry)
+            break;
         struct stat status;
         if (strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0)
             continue;
@@ -125,19 +129,23 @@ void api_file_get(struct exchange *x)
     char path[PATH_MAX];
     struct stat status;
     uint64_t offset = 0;
-    int fd = -1;
     if (!path_of(x, path) || !query_number(x, "offset", 0, INT64_MAX, &offset))
         return;
-    if (stat(path, &status) != 0 || (S_ISREG(status.st_mode) && (fd = open(path, O_RDONLY | O_NONBLOCK)) < 0))
+    if (stat(path, &status) != 0) {
         refuse_errno(x, path);
-    else if (S_ISDIR(status.st_mode))
+    } else if (S_ISDIR(status.st_mode)) {
         list_directory(x, path);
-    else if (fd < 0)
+    } else if (!S_ISREG(status.st_mode)) {
         refuse(x, 409, "%s: not a regular file", path);
-    else
+    } else {
+        const int fd = open(path, O_RDONLY | O_NONBLOCK);
+        if (fd < 0) {
+            refuse_errno(x, path);
+            return;
+        }
         send_file(x, path, fd, offset);
-    if (fd >= 0)
         close(fd);
+    }
 }
 
 static bool query_mode(struct exchange *x, mode_t *mode)
@@ -147,7 +155,8 @@ static bool query_mode(struct exchange *x, mode_t *mode)
         return false;
     if (strlen(text) > 4 || text[strspn(text, "01234567")])
         return refuse(x, 400, "mode must be an octal number such as 755");
-    *mode = text[0] ? (mode_t)strtoul(text, NULL, 8) : *mode;
+    if (text[0])
+        *mode = (mode_t)strtoul(text, NULL, 8);
     return true;
 }
 
@@ -155,10 +164,12 @@ static bool receive_into(struct exchange *x, const char *path, int fd)
 {
     char part[PART_BYTES];
     ssize_t count;
-    while ((count = x->transport->read(x, part)) > 0) {
-        for (ssize_t done = 0, written; done < count; done += written)
-            if ((written = write(fd, part + done, (size_t)(count - done))) < 0)
+    for (count = x->transport->read(x, part); count > 0; count = x->transport->read(x, part)) {
+        for (ssize_t done = 0, written; done < count; done += written) {
+            written = write(fd, part + done, (size_t)(count - done));
+            if (written < 0)
                 return refuse_errno(x, path);
+        }
     }
     return count == 0 && (fsync(fd) == 0 || refuse_errno(x, path));
 }
@@ -275,7 +286,10 @@ void api_directory_make(struct exchange *x)
     if (!path_of(x, path) || !query_mode(x, &mode) || !has_no_contents(x) || !file_guard_begin(x, path, &guard))
         return;
     file_guard_end(&guard); /* a regular file is left as it is */
-    for (char *slash = path; (slash = strchr(slash + 1, '/')) && slash[1]; *slash = '/') {
+    for (char *slash = path;; *slash = '/') {
+        slash = strchr(slash + 1, '/');
+        if (!slash || !slash[1])
+            break;
         *slash = 0;
         if (!make_directory(path, 0755)) {
             refuse_change(x, path);

@@ -208,7 +208,10 @@ void api_node_labels(struct exchange *x)
     char texts[CHANGES_MAX][JOB_LABELS_MAX + 2], *changes[CHANGES_MAX + 1] = {0};
     yyjson_obj_iter labels = yyjson_obj_iter_with(body_json(x));
     size_t count = 0;
-    for (yyjson_val *label; !x->error[0] && (label = yyjson_obj_iter_next(&labels)); count++) {
+    for (; !x->error[0]; count++) {
+        yyjson_val *label = yyjson_obj_iter_next(&labels);
+        if (!label)
+            break;
         yyjson_val *value = yyjson_obj_iter_get_val(label);
         const char *name = yyjson_get_str(label);
         if (count == CHANGES_MAX)

@@ -42,7 +42,7 @@ void api_keys(struct exchange *x)
         return;
     json_object(&x->json, NULL);
     json_array(&x->json, "keys");
-    while ((err = shoal_keys_next(&keys, deadline, &key)) == E_OK) {
+    for (err = shoal_keys_next(&keys, deadline, &key); err == E_OK; err = shoal_keys_next(&keys, deadline, &key)) {
         if (is_internal(key.name) && !is_internal(prefix))
             continue;
         if (limit-- == 0)

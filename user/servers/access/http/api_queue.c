@@ -80,7 +80,7 @@ static bool apply_settings(struct exchange *x,
     struct control_setting settings[SETTINGS_MAX + 1] = {0};
     yyjson_obj_iter fields = yyjson_obj_iter_with(body_json(x));
     size_t count = 0;
-    for (yyjson_val *field; (field = yyjson_obj_iter_next(&fields));) {
+    for (yyjson_val *field = yyjson_obj_iter_next(&fields); field; field = yyjson_obj_iter_next(&fields)) {
         const char *name = yyjson_get_str(field), *value = yyjson_get_str(yyjson_obj_iter_get_val(field));
         if (count == SETTINGS_MAX || !value)
             return refuse(x, 400, "%s: expected at most %d settings, each with a string", name, SETTINGS_MAX);

@@ -40,7 +40,7 @@ static bool add_value(struct exchange *x, struct sched_draft *draft, const char 
     if (!text)
         return false;
     strlcpy(key, field, sizeof key);
-    for (char *at = key; (at = strchr(at, '_'));)
+    for (char *at = strchr(key, '_'); at; at = strchr(at, '_'))
         *at = '-';
     const bool is_added = name ? add_pair(draft, key, name, text) : sched_draft_option(draft, key, text);
     return is_added || refuse(x, 400, "%s", draft->error);
@@ -52,10 +52,18 @@ static bool add_option(struct exchange *x, struct sched_draft *draft, const char
     yyjson_arr_iter elements = yyjson_arr_iter_with(value);
     yyjson_obj_iter members = yyjson_obj_iter_with(value);
     bool valid = yyjson_is_ctn(value) || add_value(x, draft, field, NULL, value);
-    for (yyjson_val *element; valid && (element = yyjson_arr_iter_next(&elements));)
+    while (valid) {
+        yyjson_val *element = yyjson_arr_iter_next(&elements);
+        if (!element)
+            break;
         valid = add_value(x, draft, field, NULL, element);
-    for (yyjson_val *name; valid && (name = yyjson_obj_iter_next(&members));)
+    }
+    while (valid) {
+        yyjson_val *name = yyjson_obj_iter_next(&members);
+        if (!name)
+            break;
         valid = add_value(x, draft, field, yyjson_get_str(name), yyjson_obj_iter_get_val(name));
+    }
     return valid;
 }
 
@@ -67,7 +75,7 @@ static bool add_command(struct exchange *x, struct sched_draft *draft, yyjson_va
     if (!yyjson_arr_size(command))
         return refuse(x, 400, "command must be an array: the program and its arguments");
     yyjson_arr_iter words = yyjson_arr_iter_with(command);
-    for (yyjson_val *word; (word = yyjson_arr_iter_next(&words));) {
+    for (yyjson_val *word = yyjson_arr_iter_next(&words); word; word = yyjson_arr_iter_next(&words)) {
         const char *text = scalar_text(x, "an element of command", word, number);
         if (!text)
             return false;
@@ -84,7 +92,10 @@ static bool read_json(struct exchange *x, struct sched_draft *draft, bool needs_
     yyjson_val *job = body_json(x), *command = yyjson_obj_get(job, "command");
     yyjson_obj_iter fields = yyjson_obj_iter_with(job);
     bool valid = job != NULL;
-    for (yyjson_val *field; valid && (field = yyjson_obj_iter_next(&fields));) {
+    while (valid) {
+        yyjson_val *field = yyjson_obj_iter_next(&fields);
+        if (!field)
+            break;
         yyjson_val *value = yyjson_obj_iter_get_val(field);
         valid = value == command || add_option(x, draft, yyjson_get_str(field), value);
     }
@@ -115,7 +126,9 @@ static bool read_draft(struct exchange *x, struct sched_draft *draft, bool needs
         return false;
     if (!directory[0])
         strcpy(directory, ".");
-    return is_json ? read_json(x, draft, needs_command) : read_job_file(x, draft);
+    if (is_json)
+        return read_json(x, draft, needs_command);
+    return read_job_file(x, draft);
 }
 
 /* NULL after an error. */
@@ -157,7 +170,9 @@ static void update(struct exchange *x, const struct sched_draft *draft, bool mer
 {
     struct job_summary job;
     err_t err = control_job_summary(&x->control, x->name, &job);
-    if (controlled(x, err ? err : control_job_update(&x->control, &job, draft, merge, directory)))
+    if (!err)
+        err = control_job_update(&x->control, &job, draft, merge, directory);
+    if (controlled(x, err))
         controlled(x, control_summary_write(&x->control, &x->json, &job));
 }
 

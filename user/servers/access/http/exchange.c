@@ -124,8 +124,11 @@ bool body_collect(struct exchange *x, uint32_t limit)
 {
     char part[PART_BYTES];
     for (ssize_t count = 1; count > 0;) {
-        if (x->announced_bytes <= limit && (count = x->transport->read(x, part)) < 0)
-            return false;
+        if (x->announced_bytes <= limit) {
+            count = x->transport->read(x, part);
+            if (count < 0)
+                return false;
+        }
         if (x->announced_bytes > limit || x->body_bytes + (size_t)count > limit)
             return refuse(x, 413, "the request body exceeds %u bytes", limit);
         char *grown = realloc(x->body, x->body_bytes + (size_t)count + 1);

@@ -18,8 +18,10 @@ bool helper_reserve(struct exchange *x)
     pthread_mutex_lock(&lock);
     for (uint32_t i = 0; i < POOL; i++) {
         ASSERT(pool[i] != &x->who);
-        unused = pool[i] ? unused : &pool[i];
-        own += pool[i] && pool[i]->account == x->who.account;
+        if (!pool[i])
+            unused = &pool[i];
+        if (pool[i] && pool[i]->account == x->who.account)
+            own++;
     }
     bool granted = unused && own < most;
     if (granted)
@@ -33,6 +35,7 @@ void helper_release(const struct exchange *x)
     const struct identity **pool = holders[x->who.role == ROLE_ADMIN];
     pthread_mutex_lock(&lock);
     for (uint32_t i = 0; i < POOL; i++)
-        pool[i] = pool[i] == &x->who ? NULL : pool[i];
+        if (pool[i] == &x->who)
+            pool[i] = NULL;
     pthread_mutex_unlock(&lock);
 }

@@ -146,7 +146,10 @@ static bool write_locks(struct page *p, handle_t cluster)
     uint64_t holders = 0, waiters = 0, deadline = api_deadline();
     err_t err;
     shoal_locks_begin(&locks, cluster);
-    while ((err = shoal_locks_next(&locks, deadline, &lock)) == E_OK) {
+    for (;;) {
+        err = shoal_locks_next(&locks, deadline, &lock);
+        if (err != E_OK)
+            break;
         holders += is_internal(lock->name) ? 0 : lock->holders;
         waiters += is_internal(lock->name) ? 0 : lock->waiters;
     }
@@ -190,14 +193,18 @@ static void write_jobs(struct page *p, yyjson_val *jobs)
     for (size_t i = 0; i < COUNT_OF(states); i++) {
         unsigned count = 0;
         yyjson_arr_iter each = yyjson_arr_iter_with(jobs);
-        for (yyjson_val *job; (job = yyjson_arr_iter_next(&each));)
-            count += strcmp(text_of(job, "state"), states[i]) == 0;
+        for (yyjson_val *job = yyjson_arr_iter_next(&each); job; job = yyjson_arr_iter_next(&each))
+            if (strcmp(text_of(job, "state"), states[i]) == 0)
+                count++;
         SAMPLE(p, count, "state", states[i]);
     }
     family(p, "job_tasks", "Tasks of unfinished jobs.");
     unsigned labelled = 0;
     yyjson_arr_iter each_job = yyjson_arr_iter_with(jobs);
-    for (yyjson_val *job; (job = yyjson_arr_iter_next(&each_job)) && labelled < JOBS_LABELLED_MAX;) {
+    for (;;) {
+        yyjson_val *job = yyjson_arr_iter_next(&each_job);
+        if (!job || labelled >= JOBS_LABELLED_MAX)
+            break;
         char id[24];
         if (number_of(job, "pending") + number_of(job, "running") == 0)
             continue;
@@ -247,7 +254,7 @@ static double sum_of_stores(yyjson_val *stores, uint32_t node, const char *field
 {
     double sum = 0;
     yyjson_arr_iter each = yyjson_arr_iter_with(stores);
-    for (yyjson_val *store; (store = yyjson_arr_iter_next(&each));) {
+    for (yyjson_val *store = yyjson_arr_iter_next(&each); store; store = yyjson_arr_iter_next(&each)) {
         if (node_of_store(store) != node)
             continue;
         if (field)
@@ -264,7 +271,7 @@ static void write_stores(struct page *p, yyjson_val *stores, const char *name, c
     char number[12];
     family(p, name, help);
     yyjson_arr_iter each = yyjson_arr_iter_with(stores);
-    for (yyjson_val *store; (store = yyjson_arr_iter_next(&each));)
+    for (yyjson_val *store = yyjson_arr_iter_next(&each); store; store = yyjson_arr_iter_next(&each))
         node_set_add(&nodes, node_of_store(store));
     EACH_NODE_OF (node, &nodes)
         SAMPLE(p, sum_of_stores(stores, node, field), "node", utoa(node, number, 10));
@@ -289,7 +296,7 @@ static void write_owners(struct page *p, yyjson_val *owners, const char *name, c
 {
     family(p, name, help);
     yyjson_arr_iter each = yyjson_arr_iter_with(owners);
-    for (yyjson_val *owner; (owner = yyjson_arr_iter_next(&each));) {
+    for (yyjson_val *owner = yyjson_arr_iter_next(&each); owner; owner = yyjson_arr_iter_next(&each)) {
         char id[12];
         if (yyjson_is_num(yyjson_obj_get(owner, field)))
             SAMPLE(p, number_of(owner, field), "account", text_of(owner, "account"), "uid",
@@ -320,7 +327,7 @@ static void write_disk_sample(struct page *p, yyjson_val *disk, double value)
 static void write_disk_figure(struct page *p, yyjson_val *disks, const char *field, double scale)
 {
     yyjson_arr_iter each = yyjson_arr_iter_with(disks);
-    for (yyjson_val *disk; (disk = yyjson_arr_iter_next(&each));)
+    for (yyjson_val *disk = yyjson_arr_iter_next(&each); disk; disk = yyjson_arr_iter_next(&each))
         if (yyjson_is_num(yyjson_obj_get(disk, field)))
             write_disk_sample(p, disk, number_of(disk, field) * scale);
 }
@@ -330,7 +337,7 @@ static void write_disks(struct page *p, yyjson_val *disks)
     unsigned warning = 0;
     family(p, "disk_warning", "Whether a disk warns about its health.");
     yyjson_arr_iter each = yyjson_arr_iter_with(disks);
-    for (yyjson_val *disk; (disk = yyjson_arr_iter_next(&each));) {
+    for (yyjson_val *disk = yyjson_arr_iter_next(&each); disk; disk = yyjson_arr_iter_next(&each)) {
         const bool warns = strcmp(text_of(disk, "health"), "warning") == 0;
         warning += warns;
         if (strcmp(text_of(disk, "health"), "unknown") != 0)

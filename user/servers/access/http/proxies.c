@@ -14,7 +14,10 @@ bool proxy_is_trusted(uint32_t address)
     if (!at)
         return false;
     address_text(address, text);
-    for (size_t bytes; *(at += strspn(at, ", \t")); at += bytes) {
+    for (size_t bytes;; at += bytes) {
+        at += strspn(at, ", \t");
+        if (!*at)
+            break;
         bytes = strcspn(at, ", \t");
         if (bytes == strlen(text) && strncmp(at, text, bytes) == 0)
             return true;

@@ -258,8 +258,12 @@ static void send_asset(struct exchange *x, const struct asset *asset)
     x->type = asset->type;
     x->gzipped = strstr(path, ".gz") != NULL;
     FILE *file = fopen(path, "r");
-    for (size_t bytes; file && (bytes = fread(chunk, 1, sizeof chunk, file));)
+    while (file) {
+        const size_t bytes = fread(chunk, 1, sizeof chunk, file);
+        if (!bytes)
+            break;
         fwrite(chunk, 1, bytes, x->json.out);
+    }
     if (!file || ferror(file))
         refuse(x, 500, "cannot read %s", path);
     if (file)
@@ -273,7 +277,8 @@ static void drop_origin(char *url)
         return;
     const char *path = strstr(url, "//") + strlen("//");
     path += strcspn(path, "/?");
-    path += *path == '/';
+    if (*path == '/')
+        path++;
     url[0] = '/';
     memmove(url + 1, path, strlen(path) + 1);
 }
@@ -284,7 +289,7 @@ static void split_query(struct exchange *x)
     if (*query)
         *query++ = 0;
     x->query = query;
-    while ((query = strchr(query, '+')))
+    for (query = strchr(query, '+'); query; query = strchr(query, '+'))
         *query = ' ';
 }
 

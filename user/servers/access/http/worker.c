@@ -212,8 +212,10 @@ int request_main(int argc, char **argv)
     struct exchange x = {.transport = &to_server, .cluster = shoal_cluster(), .status = 200, .type = TYPE_JSON};
     struct order order;
     signal(SIGPIPE, SIG_IGN); /* so that an upload is cleaned up */
-    if (!take(&order, sizeof order) || order.body_bytes > JOB_BODY_BYTES_MAX || order.query_at > URL_BYTES_MAX ||
-        !(body = calloc(1, order.body_bytes + 1)) || !take(body, order.body_bytes) || !response_open(&x))
+    if (!take(&order, sizeof order) || order.body_bytes > JOB_BODY_BYTES_MAX || order.query_at > URL_BYTES_MAX)
+        return 1;
+    body = calloc(1, order.body_bytes + 1);
+    if (!body || !take(body, order.body_bytes) || !response_open(&x))
         return 1;
     memcpy(x.url, order.url, sizeof x.url - 1);
     memcpy(x.name, order.name, sizeof x.name - 1);

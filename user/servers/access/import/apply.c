@@ -5,6 +5,7 @@
 #include "credentials/holdings.h"
 #include "import.h"
 
+#include <base/try.h>
 #include <os/account.h>
 
 static err_t delete_key(struct control *c, const char *key)
@@ -40,7 +41,9 @@ static err_t rename_account(struct import *im, const struct entry *account)
     err_t err = account_move_home(im->control, account->old_name, account->name);
     for (; !err && held->account == account->id; held++)
         err = rename_credential(im->control, held->row, account->name);
-    return err ? err : account_rename(im->control, account->id, account->old_name, account->name);
+    if (err)
+        return err;
+    return account_rename(im->control, account->id, account->old_name, account->name);
 }
 
 static err_t store_account(struct import *im, struct entry *account)
@@ -48,8 +51,8 @@ static err_t store_account(struct import *im, struct entry *account)
     static struct taken_ids taken;
     struct site_user record = {.uid = account->site_id, .gid = account->gid, .is_imported = true};
     strlcpy(record.home, account->home, sizeof record.home);
-    const err_t err = account_create(im->control, &taken, account->name, &account->id);
-    return err ? err : site_user_store(im->control, account->id, &record);
+    TRY(account_create(im->control, &taken, account->name, &account->id));
+    return site_user_store(im->control, account->id, &record);
 }
 
 static err_t store_group(struct control *c, struct entry *group)
@@ -59,7 +62,9 @@ static err_t store_group(struct control *c, struct entry *group)
         group->id = group->owner->id;
     else if (group->id == NO_ID)
         err = group_create_bare(c, group->name, &group->id);
-    return err ? err : site_group_store(c, group->id, &(struct site_group){group->site_id, true});
+    if (err)
+        return err;
+    return site_group_store(c, group->id, &(struct site_group){group->site_id, true});
 }
 
 static err_t add_key(struct control *c, const struct step *step)
@@ -72,7 +77,9 @@ static err_t add_key(struct control *c, const struct step *step)
     shoal_txn_if_absent(&txn, os_account_removed_key(step->account->id, mark));
     shoal_txn_put(&txn, SHOAL_THEN, imported_key_name(step, key), record, strlen(record));
     const err_t err = shoal_txn_commit(&txn, c->cluster, shoal_in_ms(CLUSTER_LIMIT_MS), &is_added, NULL);
-    return err || is_added ? enrolment_result(c, err) : control_fail(c, E_CONFLICT, "it was removed meanwhile");
+    if (err || is_added)
+        return enrolment_result(c, err);
+    return control_fail(c, E_CONFLICT, "it was removed meanwhile");
 }
 
 static err_t carry_out(struct import *im, enum step_kind kind, const struct step *s)
@@ -125,7 +132,9 @@ static bool has_failed(const struct entry *entry)
 
 static err_t apply_step(struct import *im, enum step_kind kind, const struct step *s)
 {
-    const err_t err = has_failed(s->account) || has_failed(s->group) ? E_OK : carry_out(im, kind, s);
+    err_t err = E_OK;
+    if (!has_failed(s->account) && !has_failed(s->group))
+        err = carry_out(im, kind, s);
     if ((err != E_CONFLICT && err != E_NOT_FOUND) || kind == STEP_CLOSE)
         return err;
     if (!s->account)

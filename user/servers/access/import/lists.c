@@ -65,7 +65,9 @@ static int compare_names(const void *first, const void *second)
 static int compare_ids(const void *first, const void *second)
 {
     const struct entry *a = *(struct entry *const *)first, *b = *(struct entry *const *)second;
-    return a->site_id == b->site_id ? compare_numbers(a->line, b->line) : compare_numbers(a->site_id, b->site_id);
+    if (a->site_id == b->site_id)
+        return compare_numbers(a->line, b->line);
+    return compare_numbers(a->site_id, b->site_id);
 }
 
 static void sort(struct list *list)
@@ -105,7 +107,7 @@ static void read_list(struct import *im, struct text *text, bool (*parse)(char *
 {
     bool has_people = false;
     *list = (struct list){.path = text->path};
-    for (char *line; (line = text_next(text));) {
+    for (char *line = text_next(text); line; line = text_next(text)) {
         struct entry entry = {.line = text->line, .id = NO_ID};
         if (text->is_cut || !parse(line, &entry)) {
             report(im, "%s:%u: skipped: %s", text->path, text->line,

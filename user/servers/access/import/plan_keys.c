@@ -60,7 +60,7 @@ static struct names read_digests(struct import *im, struct text *text)
 {
     char digest[DIGEST_TEXT_BYTES];
     struct names digests = {0};
-    for (const char *line; (line = text_next(text));) {
+    for (const char *line = text_next(text); line; line = text_next(text)) {
         if (has_options(line)) {
             report(im, "%s:%u: skipped a key with options, because Shoal cannot enforce them", text->path, text->line);
         } else if (enrolment_parse_key(im->control, line, digest)) {

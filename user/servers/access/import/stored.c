@@ -53,5 +53,7 @@ err_t stored_read(struct control *c, struct stored *stored_out)
     err_t err = E_OK;
     for (size_t i = 0; !err && i < COUNT_OF(parts); i++)
         err = key_table_read(c, parts[i].prefix, parts[i].table);
-    return err ? err : credentials_read(c, &stored_out->credentials);
+    if (err)
+        return err;
+    return credentials_read(c, &stored_out->credentials);
 }

@@ -46,7 +46,10 @@ static char *read_all(int fd, size_t *bytes_out)
     size_t capacity = FIRST_BYTES;
     char *bytes = must(malloc(capacity));
     ssize_t count;
-    for (*bytes_out = 0; (count = read(fd, bytes + *bytes_out, capacity - *bytes_out)) > 0;) {
+    for (*bytes_out = 0;;) {
+        count = read(fd, bytes + *bytes_out, capacity - *bytes_out);
+        if (count <= 0)
+            break;
         *bytes_out += (size_t)count;
         if (*bytes_out == capacity)
             bytes = must(realloc(bytes, capacity *= 2));
@@ -74,12 +77,14 @@ static size_t narrow_utf16(char *text, size_t bytes)
 static err_t read_open(struct control *c, int fd, struct text *text)
 {
     size_t bytes;
-    if (!(text->rest = read_all(fd, &bytes)))
+    text->rest = read_all(fd, &bytes);
+    if (!text->rest)
         return control_fail(c, E_IO, "%s: %s", text->path, strerror(errno));
     bytes = narrow_utf16(text->rest, bytes);
     text->rest[bytes] = 0;
-    return strlen(text->rest) == bytes ? E_OK
-                                       : control_fail(c, E_IO, "%s: it has zero bytes, so it is not text", text->path);
+    if (strlen(text->rest) == bytes)
+        return E_OK;
+    return control_fail(c, E_IO, "%s: it has zero bytes, so it is not text", text->path);
 }
 
 err_t text_read(struct control *c, const char *path, struct text *text_out)

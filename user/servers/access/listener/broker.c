@@ -58,7 +58,9 @@ static err_t run_worker(const struct order *order, struct self_answer *answer_ou
         pipe(input) == 0 && pipe(output) == 0 && write(input[1], order, sizeof *order) == sizeof *order;
     os_spawn_fd(&spawn, STDIN_FILENO, shoal_fd_handle(input[0]));
     os_spawn_fd(&spawn, STDOUT_FILENO, shoal_fd_handle(output[1]));
-    err_t err = is_sent ? role_spawn_admin(&spawn, &worker) : E_NO_MEMORY;
+    err_t err = E_NO_MEMORY;
+    if (is_sent)
+        err = role_spawn_admin(&spawn, &worker);
     close(input[0]);
     close(input[1]);
     close(output[1]);
@@ -98,7 +100,9 @@ void *broker_serve(void *unused)
     err_t err = os_create(os_budget(), OBJECT_ENDPOINT, 0, 0, 0, &server.endpoint);
     if (!err)
         err = os_publish("access", server.endpoint);
-    os_log_error("access: cannot serve /svc/access: %s", os_error_text(err ? err : os_serve(&server)));
+    if (!err)
+        err = os_serve(&server);
+    os_log_error("access: cannot serve /svc/access: %s", os_error_text(err));
     return NULL;
 }
 

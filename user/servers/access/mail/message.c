@@ -31,7 +31,8 @@ static const char *printable_name(const char *name, char text[NAME_BYTES])
             to = (char *)memcpy(to, name, length) + length;
         else
             to = stpcpy(to, REPLACEMENT);
-        length += !length;
+        if (!length)
+            length++;
     }
     *to = 0;
     return text;
@@ -249,7 +250,8 @@ void message_write(FILE *out, const struct envelope *envelope, const struct mail
         return;
     }
     for (size_t i = 0; i < count; i++)
-        failures += notices[i]->outcome.state >= OUTCOME_FAILED;
+        if (notices[i]->outcome.state >= OUTCOME_FAILED)
+            failures++;
     snprintf(subject, sizeof subject, "Slurm Digest of %u job events, %u of them failures", (unsigned)count, failures);
     write_header(out, envelope, subject);
     write_body_line(out, "Your jobs cause so much mail that it is combined.");

@@ -32,8 +32,11 @@ static struct outbox_owner *owner_of(struct outbox *o, uint32_t user)
     struct outbox_owner **link = &o->owners;
     while (*link && (*link)->user != user)
         link = &(*link)->next;
-    if (!*link && (*link = calloc(1, sizeof **link)))
-        (*link)->user = user;
+    if (!*link) {
+        *link = calloc(1, sizeof **link);
+        if (*link)
+            (*link)->user = user;
+    }
     return *link;
 }
 
@@ -42,10 +45,13 @@ static struct outbox_route *route_of(struct outbox_owner *owner, const char *rec
     struct outbox_route **link = &owner->routes;
     while (*link && strcmp((*link)->recipient, recipient) != 0)
         link = &(*link)->next;
-    if (!*link && (*link = calloc(1, sizeof **link + strlen(recipient) + 1))) {
-        memcpy((*link)->recipient, recipient, strlen(recipient) + 1);
-        (*link)->owner = owner;
-        (*link)->end = &(*link)->first;
+    if (!*link) {
+        *link = calloc(1, sizeof **link + strlen(recipient) + 1);
+        if (*link) {
+            memcpy((*link)->recipient, recipient, strlen(recipient) + 1);
+            (*link)->owner = owner;
+            (*link)->end = &(*link)->first;
+        }
     }
     return *link;
 }
@@ -72,7 +78,10 @@ err_t outbox_add(struct outbox *o, const char *key, const void *value, uint32_t 
 
 static void prune_routes(struct outbox_owner *owner)
 {
-    for (struct outbox_route **link = &owner->routes, *route; (route = *link);) {
+    for (struct outbox_route **link = &owner->routes, *route;;) {
+        route = *link;
+        if (!route)
+            break;
         if (route->first) {
             link = &route->next;
         } else {
@@ -84,7 +93,10 @@ static void prune_routes(struct outbox_owner *owner)
 
 void outbox_prune(struct outbox *o, uint64_t now_ms)
 {
-    for (struct outbox_owner **link = &o->owners, *owner; (owner = *link);) {
+    for (struct outbox_owner **link = &o->owners, *owner;;) {
+        owner = *link;
+        if (!owner)
+            break;
         prune_routes(owner);
         if (owner->routes || owner->rested_ms > now_ms) {
             link = &owner->next;

@@ -12,7 +12,10 @@ err_t queue_each(struct control *c, notice_visit *visit, void *context)
     struct shoal_keys keys;
     struct shoal_key key;
     err_t err = shoal_keys_begin(&keys, c->cluster, MAIL_QUEUE_PREFIX);
-    while (!err && !(err = shoal_keys_next(&keys, shoal_in_ms(CLUSTER_LIMIT_MS), &key))) {
+    while (!err) {
+        err = shoal_keys_next(&keys, shoal_in_ms(CLUSTER_LIMIT_MS), &key);
+        if (err)
+            break;
         uint32_t bytes = 0;
         err = cluster_get_local(c->cluster, shoal_in_ms(CLUSTER_LIMIT_MS), key.name, NULL, value, sizeof value, &bytes);
         if (!err || err == E_TOO_LONG)
@@ -38,5 +41,7 @@ err_t removal_add(struct removal *r, const char *key)
     if (!r->count)
         shoal_txn_begin(&r->txn);
     shoal_txn_delete(&r->txn, SHOAL_THEN, key);
-    return ++r->count == TXN_STEPS_MAX ? removal_flush(r) : E_OK;
+    if (++r->count == TXN_STEPS_MAX)
+        return removal_flush(r);
+    return E_OK;
 }

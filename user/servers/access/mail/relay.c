@@ -52,16 +52,18 @@ err_t relay_load(struct control *c, struct relay *relay)
     const char **const fields[] = FIELDS_OF(relay);
     size_t bytes = 0;
     *relay = (struct relay){.storage = malloc(SHOAL_LARGE_VALUE_MAX)};
-    err_t err = relay->storage ? shoal_get(c->cluster, shoal_in_ms(CLUSTER_LIMIT_MS), RELAY_SETTINGS_KEY,
-                                           relay->storage, SHOAL_LARGE_VALUE_MAX, &bytes, NULL)
-                               : E_NO_MEMORY;
+    err_t err = E_NO_MEMORY;
+    if (relay->storage)
+        err = shoal_get(c->cluster, shoal_in_ms(CLUSTER_LIMIT_MS), RELAY_SETTINGS_KEY, relay->storage,
+                        SHOAL_LARGE_VALUE_MAX, &bytes, NULL);
     if (!err && split(relay->storage, bytes, fields, COUNT_OF(fields)))
         return E_OK;
     relay_free(relay);
     if (!err)
         return control_fail(c, E_CORRUPT, "the relay's settings are damaged; set them again with `access mail relay`");
-    return err == E_NOT_FOUND ? control_fail(c, err, MAIL_NO_RELAY "; see `access mail --help`")
-                              : enrolment_result(c, err);
+    if (err == E_NOT_FOUND)
+        return control_fail(c, err, MAIL_NO_RELAY "; see `access mail --help`");
+    return enrolment_result(c, err);
 }
 
 void relay_free(struct relay *relay)

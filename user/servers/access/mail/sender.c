@@ -141,7 +141,9 @@ static err_t delete_notices(struct outbox_mail mail)
     err_t err = E_OK;
     for (uint32_t i = 0; !err && i < mail.count; i++, entry = entry->next)
         err = removal_add(&removal, entry->key);
-    return err ? err : removal_flush(&removal);
+    if (err)
+        return err;
+    return removal_flush(&removal);
 }
 
 /* False: the round must end, and the next one wait. */
@@ -189,7 +191,8 @@ static bool send_due_mail(uint64_t *due_ms_out)
     struct relay relay;
     struct smtp smtp;
     uint64_t at_ms = now_ms();
-    if ((*due_ms_out = outbox_next(&outbox, at_ms, &mail)) > at_ms)
+    *due_ms_out = outbox_next(&outbox, at_ms, &mail);
+    if (*due_ms_out > at_ms)
         return true;
     if (relay_load(&control, &relay))
         return false;
@@ -198,7 +201,9 @@ static bool send_due_mail(uint64_t *due_ms_out)
     do {
         works = send_mail(&smtp, mail);
         at_ms = now_ms();
-    } while (works && (*due_ms_out = outbox_next(&outbox, at_ms, &mail)) <= at_ms && at_ms < end_ms);
+        if (works)
+            *due_ms_out = outbox_next(&outbox, at_ms, &mail);
+    } while (works && *due_ms_out <= at_ms && at_ms < end_ms);
     smtp_quit(&smtp);
     relay_free(&relay);
     return works;
@@ -222,7 +227,7 @@ static err_t watch_queue(struct position *p, uint64_t deadline)
 /* Blocks until `due_ms` or until the settings change. With a position, a change of the queue ends it too. */
 static void await_work(uint64_t revision, const struct position *from, uint64_t due_ms)
 {
-    for (uint64_t at_ms; (at_ms = now_ms()) < due_ms && revision_to_serve() == revision;) {
+    for (uint64_t at_ms = now_ms(); at_ms < due_ms && revision_to_serve() == revision; at_ms = now_ms()) {
         const uint64_t wait_ms = smaller(due_ms - at_ms, LOOK_MS);
         if (!from)
             usleep((useconds_t)wait_ms * 1000);
@@ -237,7 +242,10 @@ int sender_main(int argc, char **argv)
     control_open(&control, shoal_cluster(), DEADLINE_NEVER);
     relay_report_load(&control, &report);
     stored_report = report;
-    for (; (revision = revision_to_serve()); last_revision = revision) {
+    for (;; last_revision = revision) {
+        revision = revision_to_serve();
+        if (!revision)
+            break;
         struct position position = {0};
         uint64_t due_ms = 0;
         if (revision != last_revision) {

@@ -196,7 +196,10 @@ static enum smtp_result transfer(struct smtp *s, const char *to, const char *dat
         return SMTP_UNAVAILABLE;
     }
     int code = command(s, "RCPT TO:<%s>", to);
-    if (code / 100 != 2 || (code = command(s, "DATA")) != SEND_DATA)
+    if (code / 100 != 2)
+        return judge_failure(s, code);
+    code = command(s, "DATA");
+    if (code != SEND_DATA)
         return judge_failure(s, code);
     code = exchange(s, data, strlen(data), DATA_MS);
     return code / 100 == 2 ? SMTP_SENT : judge_failure(s, code);

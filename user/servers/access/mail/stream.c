@@ -68,7 +68,10 @@ bool stream_connect(struct stream *s, const struct relay *relay)
         return fail(s, "cannot resolve its name: %s", gai_strerror(error));
     for (const struct addrinfo *address = addresses; address && s->fd < 0; address = address->ai_next) {
         s->fd = socket(AF_INET, SOCK_STREAM, 0);
-        error = s->fd < 0 ? errno : connect_to(s->fd, address);
+        if (s->fd < 0)
+            error = errno;
+        else
+            error = connect_to(s->fd, address);
         if (error)
             stream_close(s);
     }
@@ -83,8 +86,10 @@ bool stream_connect(struct stream *s, const struct relay *relay)
 static int send_some(struct stream *s, const char *from, int bytes)
 {
     ssize_t count;
-    while ((count = send(s->fd, from, (size_t)bytes, MSG_NOSIGNAL)) < 0 && errno == EAGAIN &&
-           await(s->fd, POLLOUT, s->deadline)) {
+    for (;;) {
+        count = send(s->fd, from, (size_t)bytes, MSG_NOSIGNAL);
+        if (count >= 0 || errno != EAGAIN || !await(s->fd, POLLOUT, s->deadline))
+            break;
     }
     if (count < 0)
         fail(s, "cannot send: %s", strerror(errno));
@@ -94,7 +99,10 @@ static int send_some(struct stream *s, const char *from, int bytes)
 static int receive_some(struct stream *s, char *to, int bytes)
 {
     ssize_t count = -1;
-    while (await(s->fd, POLLIN, s->deadline) && (count = recv(s->fd, to, (size_t)bytes, 0)) < 0 && errno == EAGAIN) {
+    while (await(s->fd, POLLIN, s->deadline)) {
+        count = recv(s->fd, to, (size_t)bytes, 0);
+        if (count >= 0 || errno != EAGAIN)
+            break;
     }
     if (count < 0)
         fail(s, "no answer: %s", strerror(errno));
@@ -124,10 +132,13 @@ static long control_for_tls(BIO *bio, int command, long number, void *pointer)
 static BIO *bio_of(struct stream *s)
 {
     static BIO_METHOD *method;
-    if (!method && (method = BIO_meth_new(BIO_TYPE_SOURCE_SINK, "relay"))) {
-        BIO_meth_set_write(method, send_for_tls);
-        BIO_meth_set_read(method, receive_for_tls);
-        BIO_meth_set_ctrl(method, control_for_tls);
+    if (!method) {
+        method = BIO_meth_new(BIO_TYPE_SOURCE_SINK, "relay");
+        if (method) {
+            BIO_meth_set_write(method, send_for_tls);
+            BIO_meth_set_read(method, receive_for_tls);
+            BIO_meth_set_ctrl(method, control_for_tls);
+        }
     }
     BIO *bio = method ? BIO_new(method) : NULL;
     if (bio) {
@@ -141,7 +152,10 @@ char *stream_extract_certificates(const char *text)
 {
     BIO *in = BIO_new_mem_buf(text, -1), *out = BIO_new(BIO_s_mem());
     char *data = NULL;
-    for (X509 *certificate; in && out && (certificate = PEM_read_bio_X509(in, NULL, NULL, NULL));) {
+    while (in && out) {
+        X509 *certificate = PEM_read_bio_X509(in, NULL, NULL, NULL);
+        if (!certificate)
+            break;
         PEM_write_bio_X509(out, certificate);
         X509_free(certificate);
     }
@@ -157,7 +171,10 @@ static bool add_authorities(SSL_CTX *context, const char *text)
 {
     BIO *in = BIO_new_mem_buf(text, -1);
     bool is_added = in;
-    for (X509 *certificate; is_added && (certificate = PEM_read_bio_X509(in, NULL, NULL, NULL));) {
+    while (is_added) {
+        X509 *certificate = PEM_read_bio_X509(in, NULL, NULL, NULL);
+        if (!certificate)
+            break;
         is_added = X509_STORE_add_cert(SSL_CTX_get_cert_store(context), certificate);
         X509_free(certificate);
     }

@@ -46,7 +46,9 @@ static int create_socket(void)
 
 const char *agent_socket_path(ssh_session session)
 {
-    const int error = listening < 0 ? create_socket() : 0;
+    int error = 0;
+    if (listening < 0)
+        error = create_socket();
     client = session;
     if (error)
         os_log_error("ssh: cannot create the socket of a forwarded agent: %s", strerror(error));

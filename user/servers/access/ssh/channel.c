@@ -178,12 +178,16 @@ static int on_exec(ssh_session session, ssh_channel ssh, const char *command, vo
     list_words(c, server_default_image(image) ? image : NULL, command, words);
     struct spawn spawn = {.arguments = words, .directory = getcwd(directory, sizeof directory)};
     spawn.detached = !c->has_terminal; /* gives it a session of its own; terminal_main() makes one itself */
-    err_t err = c->has_terminal ? E_OK : open_pipes(c);
+    err_t err = E_OK;
+    if (!c->has_terminal)
+        err = open_pipes(c);
     for (uint32_t i = 0; i < STREAMS; i++)
         os_spawn_fd(&spawn, i, shoal_fd_handle(c->program_streams[i]));
     spawn.environment = variables_complete(&c->variables);
+    if (!err && !spawn.environment)
+        err = E_NO_MEMORY;
     if (!err)
-        err = spawn.environment ? role_spawn(c->who, &spawn, &c->program) : E_NO_MEMORY;
+        err = role_spawn(c->who, &spawn, &c->program);
     if (!err && c->has_terminal) /* it may handle SIGHUP after this process has ended */
         err = control_detach(c->program.control, DEADLINE_NEVER);
     if (!err)

@@ -221,7 +221,10 @@ bool forwards_step(void)
             moved |= move_output(f);
         }
     }
-    for (struct forward **link = &forwards, *f; (f = *link);) {
+    for (struct forward **link = &forwards, *f;;) {
+        f = *link;
+        if (!f)
+            break;
         if (!is_over(f)) {
             link = &f->next;
             continue;

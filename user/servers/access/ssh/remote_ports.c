@@ -70,7 +70,9 @@ static int open_sockets(struct remote_port *p, uint16_t port)
 {
     p->port = port;
     p->sockets[IPV4] = p->sockets[IPV6] = -1;
-    int error = strcmp(p->address, "::1") == 0 ? 0 : listen_on(p, IPV4);
+    int error = 0;
+    if (strcmp(p->address, "::1") != 0)
+        error = listen_on(p, IPV4);
     if (!error && strcmp(p->address, "127.0.0.1") != 0)
         error = listen_on(p, IPV6);
     if (error)
@@ -107,7 +109,10 @@ static const char *add(ssh_session session, const char *address, uint16_t port)
 
 static const char *cancel(const char *address, uint16_t port)
 {
-    for (struct remote_port **link = &ports, *p; (p = *link); link = &p->next) {
+    for (struct remote_port **link = &ports, *p;; link = &p->next) {
+        p = *link;
+        if (!p)
+            break;
         if (p->port != port || strcmp(p->address, address) != 0)
             continue;
         *link = p->next;
@@ -153,7 +158,10 @@ static int accept_on(const struct remote_port *p, int family, struct arrival *ar
 /* A port that had a connection goes to the end of the list, so that a busy one holds up no other. */
 int remote_port_accept(struct arrival *arrival_out)
 {
-    for (struct remote_port **link = &ports, *p; (p = *link); link = &p->next) {
+    for (struct remote_port **link = &ports, *p;; link = &p->next) {
+        p = *link;
+        if (!p)
+            break;
         int accepted = accept_on(p, IPV4, arrival_out);
         if (accepted < 0)
             accepted = accept_on(p, IPV6, arrival_out);

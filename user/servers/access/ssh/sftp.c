@@ -69,7 +69,9 @@ static int read_link(sftp_client_message request)
 static int apply_rename(const struct sftp_change *c)
 {
     struct stat s;
-    return !c->replaces && lstat(c->new_path, &s) == 0 ? EEXIST : errno_of(rename(c->path, c->new_path));
+    if (!c->replaces && lstat(c->new_path, &s) == 0)
+        return EEXIST;
+    return errno_of(rename(c->path, c->new_path));
 }
 
 int rename_path(struct sftp_server *server, const char *from, const char *to, bool replaces)

@@ -1,6 +1,7 @@
 /* The attributes of files, as SFTP reports, lists and changes them. */
 #include "sftp_server.h"
 
+#include <base/try.h>
 #include <fcntl.h>
 #include <stdio.h>
 #include <time.h>
@@ -36,8 +37,12 @@ mode_t requested_mode(sftp_client_message request, mode_t otherwise)
 static int set_owner(sftp_attributes wanted, int fd, const char *path, int flags)
 {
     struct stat s;
-    if (path ? fchownat(fd, path, wanted->uid, wanted->gid, flags) || fstatat(fd, path, &s, flags)
-             : fchown(fd, wanted->uid, wanted->gid) || fstat(fd, &s))
+    bool failed;
+    if (path)
+        failed = fchownat(fd, path, wanted->uid, wanted->gid, flags) || fstatat(fd, path, &s, flags);
+    else
+        failed = fchown(fd, wanted->uid, wanted->gid) || fstat(fd, &s);
+    if (failed)
         return errno;
     return wanted->uid == (uint32_t)-1 || s.st_uid == wanted->uid ? 0 : EPERM;
 }
@@ -64,13 +69,16 @@ int set_attributes(sftp_attributes wanted, int fd, const char *path, int flags)
         return EINVAL;
     if (wanted->flags & SSH_FILEXFER_ATTR_SIZE && (path ? truncate(path, size) : ftruncate(fd, size)))
         error = errno;
-    const int mode_error = wanted->flags & SSH_FILEXFER_ATTR_PERMISSIONS ? set_mode(mode, fd, path, flags) : 0;
+    int mode_error = 0;
+    if (wanted->flags & SSH_FILEXFER_ATTR_PERMISSIONS)
+        mode_error = set_mode(mode, fd, path, flags);
     if (mode_error)
         error = mode_error;
     if (wanted->flags & SSH_FILEXFER_ATTR_ACMODTIME && (path ? utimensat(fd, path, times, flags) : futimens(fd, times)))
         error = errno;
-    const int owner_error = wanted->flags & SSH_FILEXFER_ATTR_UIDGID ? set_owner(wanted, fd, path, flags) : 0;
-    return owner_error ? owner_error : error;
+    if (wanted->flags & SSH_FILEXFER_ATTR_UIDGID)
+        TRY(set_owner(wanted, fd, path, flags));
+    return error;
 }
 
 static void describe_mode(mode_t mode, char text[MODE_TEXT_BYTES])

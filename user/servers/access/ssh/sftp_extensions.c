@@ -2,6 +2,7 @@
  * three, so all are read here, from its copy of the packet. */
 #include "sftp_server.h"
 
+#include <base/try.h>
 #include <config.h> /* libssh's, for its private headers */
 #include <fcntl.h>
 #include <libssh/buffer.h>
@@ -80,7 +81,9 @@ static int serve_fstatvfs(const struct call *c)
 static int serve_fsync(const struct call *c)
 {
     struct sftp_entry *entry = take_entry(c);
-    return entry ? sync_entry(entry) : EBADF;
+    if (!entry)
+        return EBADF;
+    return sync_entry(entry);
 }
 
 static int apply_lsetstat(const struct sftp_change *c)
@@ -112,7 +115,9 @@ static bool find_home(const char *name, char home[PATH_MAX])
 static int serve_home(const struct call *c)
 {
     char home[PATH_MAX];
-    return find_home(c->texts[0], home) ? reply_path(c->request, home) : ENODATA;
+    if (!find_home(c->texts[0], home))
+        return ENODATA;
+    return reply_path(c->request, home);
 }
 
 static int reply_expanded(const struct call *c, const char *path)
@@ -142,7 +147,9 @@ static int serve_copy(const struct call *c)
     copy->to = take_entry(c);
     if (ssh_buffer_unpack(c->rest, "q", &copy->to_offset))
         return EINVAL;
-    return copy->from && copy->to ? check_copy(copy) : ESTALE;
+    if (!copy->from || !copy->to)
+        return ESTALE;
+    return check_copy(copy);
 }
 
 /* Takes a list of ids, and adds the list of their names to the reply. */
@@ -164,10 +171,9 @@ static int translate_ids(const struct call *c)
 
 static int serve_names(const struct call *c)
 {
-    int error = translate_ids(c); /* users */
-    if (!error)
-        error = translate_ids(c); /* groups */
-    return error ? error : send_reply(c, SSH_OK);
+    TRY(translate_ids(c)); /* users */
+    TRY(translate_ids(c)); /* groups */
+    return send_reply(c, SSH_OK);
 }
 
 static const struct extension {

@@ -1,6 +1,7 @@
 /* SFTP's open files and directories. */
 #include "sftp_server.h"
 
+#include <base/try.h>
 #include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
@@ -124,8 +125,11 @@ static int read_file(sftp_client_message request, const struct sftp_entry *entry
 static int write_file(struct sftp_entry *entry, uint64_t offset, const char *data, size_t bytes)
 {
     for (size_t done = 0; done < bytes && !entry->failure;) {
-        ssize_t written = entry->append ? write(entry->fd, data + done, bytes - done)
-                                        : pwrite(entry->fd, data + done, bytes - done, (off_t)(offset + done));
+        ssize_t written;
+        if (entry->append)
+            written = write(entry->fd, data + done, bytes - done);
+        else
+            written = pwrite(entry->fd, data + done, bytes - done, (off_t)(offset + done));
         if (written < 0)
             entry->failure = errno;
         else
@@ -216,9 +220,11 @@ static int read_directory(struct sftp_server *server, sftp_client_message reques
 
 static int serve_close(struct sftp_server *server, struct sftp_entry *entry)
 {
-    const int copy_error = entry->is_upload && !entry->failure ? view_end_upload(&server->view, entry->path) : 0;
-    const int error = close_entry(server, entry);
-    return error ? error : copy_error;
+    int copy_error = 0;
+    if (entry->is_upload && !entry->failure)
+        copy_error = view_end_upload(&server->view, entry->path);
+    TRY(close_entry(server, entry));
+    return copy_error;
 }
 
 int serve_handle(struct sftp_server *server, sftp_client_message request)

@@ -71,10 +71,12 @@ static bool make_absolute(const struct sftp_view *view, const char *path, char a
         return false;
     for (*end = 0; rest; *end = 0) {
         const char *name = strsep(&rest, "/");
-        if (strcmp(name, "..") == 0)
-            end = end == absolute ? end : strrchr(absolute, '/');
-        else if (name[0] && strcmp(name, ".") != 0)
+        if (strcmp(name, "..") == 0) {
+            if (end != absolute)
+                end = strrchr(absolute, '/');
+        } else if (name[0] && strcmp(name, ".") != 0) {
             end += sprintf(end, "/%s", name);
+        }
     }
     return true;
 }
@@ -85,7 +87,8 @@ static char *below_temporary(const struct sftp_view *view, const char *path, cha
     if (!view->image[0] || !path || !make_absolute(view, path, buffer) || !sched_path_is_under(buffer, TEMPORARY))
         return NULL;
     char *below = buffer + strlen(TEMPORARY);
-    below += *below == '/';
+    if (*below == '/')
+        below++;
     below[strnlen(below, IMAGES_FIND_TEMPORARY_PATH_MAX)] = 0;
     return below;
 }
@@ -189,7 +192,9 @@ static int change_one_side(struct sftp_view *view, const struct sftp_change *c)
     view_choose(view, c->path);
     view_choose(view, c->new_path);
     const bool takes = view_is_inside() && c->new_path && goes_to_node(view, c->path);
-    int error = takes && !is_served_inside(state_of(view, c->path)) ? update(view, c->path, true) : 0;
+    int error = 0;
+    if (takes && !is_served_inside(state_of(view, c->path)))
+        error = update(view, c->path, true);
     if (!error)
         error = c->apply(c);
     view_leave();
@@ -205,8 +210,11 @@ int view_change(struct sftp_view *view, struct sftp_change c)
         return change_one_side(view, &c);
     const enum image_temporary state = state_of(view, c.path);
     const int error = c.apply(&c);
-    if (error)
-        return error == ENOENT || error == ENOTDIR ? change_one_side(view, &c) : error;
+    if (error) {
+        if (error != ENOENT && error != ENOTDIR)
+            return error;
+        return change_one_side(view, &c);
+    }
     if (state == TEMPORARY_ABSENT)
         return update(view, result, true);
     c.replaces = true; /* the environment shows the node's new name already */

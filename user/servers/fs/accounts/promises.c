@@ -158,7 +158,8 @@ err_t promise_make(struct file *file, uint64_t opener, uint64_t bytes, bool is_l
     mutex_unlock(&fs->space.promising);
     TRY(of_quota ? of_quota : of_space);
     fs->space.spent_bytes = larger(fs->space.spent_bytes, more); /* a reading may have missed it meanwhile */
-    fs->space.promising_files += !file->promise.opener;
+    if (!file->promise.opener)
+        fs->space.promising_files++;
     file->promise.opener = opener;
     file->promise.allocated_bytes = file_allocated_bytes(file) + bytes;
     return E_OK;
@@ -166,6 +167,7 @@ err_t promise_make(struct file *file, uint64_t opener, uint64_t bytes, bool is_l
 
 void promise_end(struct file *file)
 {
-    file->fs->space.promising_files -= file->promise.opener != 0;
+    if (file->promise.opener != 0)
+        file->fs->space.promising_files--;
     file->promise = (struct promise){0};
 }

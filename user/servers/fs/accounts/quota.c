@@ -191,7 +191,9 @@ static err_t spend(struct fs *fs, struct payer *p, const uint64_t wanted[QUOTA_R
 static err_t spend_both(struct fs *fs, struct payers p, const uint64_t wanted[QUOTA_RESOURCES])
 {
     TRY(p.group ? spend(fs, p.group, wanted) : E_OK);
-    return p.owner ? spend(fs, p.owner, wanted) : E_OK;
+    if (p.owner)
+        return spend(fs, p.owner, wanted);
+    return E_OK;
 }
 
 err_t quota_admit_change(const struct file *file, const struct attribute_change *change)
@@ -203,7 +205,9 @@ err_t quota_admit_change(const struct file *file, const struct attribute_change 
     const uint64_t uncounted = next.fields.header.type == FILE_REGULAR ? uncounted_bytes(file) : 0;
     const uint64_t wanted[] = {(uint64_t)charge_of(&next).amounts[QUOTA_BYTES] + uncounted, 1};
     struct payer *p = find_limited(file->fs, next.fields.group);
-    return p ? spend(file->fs, p, wanted) : E_OK;
+    if (p)
+        return spend(file->fs, p, wanted);
+    return E_OK;
 }
 
 err_t quota_admit_inode(struct fs *fs, uint32_t user, uint32_t group, size_t bytes)
@@ -242,5 +246,7 @@ err_t quota_admit_write(const struct file *file, uint64_t offset, size_t bytes)
     if (!p.owner && !p.group && !file->fs->accounts.is_crowded)
         return E_OK;
     const uint64_t growth = file_growth(file, offset, bytes), promised = promise_left(file);
-    return growth > promised ? admit_growth(file, p, growth - promised) : E_OK;
+    if (growth > promised)
+        return admit_growth(file, p, growth - promised);
+    return E_OK;
 }

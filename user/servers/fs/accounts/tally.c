@@ -39,10 +39,14 @@ static err_t try_add(struct fs *fs, uint32_t user, const uint64_t untallied[QUOT
     const err_t err = host_tally_get(fs, user, &tally, &revision);
     TRY(err == E_NOT_FOUND ? E_OK : err);
     for (uint32_t i = 0; i < QUOTA_RESOURCES; i++) {
-        used[i] = tally.amounts[i] = err ? used[i] : tally.amounts[i] + untallied[i];
+        if (!err)
+            used[i] = tally.amounts[i] + untallied[i];
+        tally.amounts[i] = used[i];
         adds |= untallied[i] != 0;
     }
-    return adds ? host_tally_put(fs, user, tally, revision) : E_OK;
+    if (adds)
+        return host_tally_put(fs, user, tally, revision);
+    return E_OK;
 }
 
 void tally_add(struct fs *fs, uint32_t user, uint64_t untallied[QUOTA_RESOURCES], uint64_t used[QUOTA_RESOURCES])

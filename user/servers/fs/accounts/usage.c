@@ -108,7 +108,11 @@ err_t usage_read(struct fs *fs, struct user_range users, uint64_t patience, stru
 {
     const uint64_t deadline = host_now() + patience;
     err_t err;
-    while ((err = try_read(fs, users, charges)) == E_AGAIN && host_now() < deadline)
+    for (;;) {
+        err = try_read(fs, users, charges);
+        if (err != E_AGAIN || host_now() >= deadline)
+            break;
         pause_for(COUNTING_POLL);
+    }
     return err;
 }

@@ -30,8 +30,10 @@ static bool has_foreign_edit(const struct file *file, const struct inode *inode)
 /* Takes over the inode's reference to its value. */
 static void replace_inode(struct file *file, const struct inode *inode)
 {
-    file->foreign_edits += has_foreign_edit(file, inode);
-    file->overtaken += !inode_has_contents_of(&file->inode, inode);
+    if (has_foreign_edit(file, inode))
+        file->foreign_edits++;
+    if (!inode_has_contents_of(&file->inode, inode))
+        file->overtaken++;
     value_drop(file->inode.value);
     file->inode = *inode;
 }
@@ -127,7 +129,9 @@ err_t file_follow(struct file *file)
         file_adopt(file, value);
     const bool is_current = value && value_same(value, file->inode.value); /* not so for an intent */
     value_drop(value);
-    const err_t err = is_current ? E_OK : file_refresh(file);
+    err_t err = E_OK;
+    if (!is_current)
+        err = file_refresh(file);
     return err == E_NO_ENTRY ? E_OK : err;
 }
 
@@ -193,7 +197,9 @@ err_t file_swap(struct file *file, const struct inode *next, struct terms terms)
 static err_t try_read_range(struct file *file, void *context)
 {
     const struct range_request *r = context;
-    return locks_lost(file) ? E_STALE_FENCE : blocks_read(file, r->offset, r->to, r->bytes);
+    if (locks_lost(file))
+        return E_STALE_FENCE;
+    return blocks_read(file, r->offset, r->to, r->bytes);
 }
 
 err_t file_read_range(struct file *file, uint64_t offset, void *to, size_t bytes)

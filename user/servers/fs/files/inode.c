@@ -140,7 +140,8 @@ uint32_t inode_visible_links(const struct inode *inode)
 {
     uint32_t count = 0;
     EACH (const struct link, link, inode->links) {
-        count += !(link->id & LINK_HIDDEN);
+        if (!(link->id & LINK_HIDDEN))
+            count++;
     }
     return count;
 }

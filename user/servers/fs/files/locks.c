@@ -102,7 +102,9 @@ static void remove_locks(struct array *locks, uint64_t server, uint64_t grant)
 
 static struct lock_name name_of(const struct file *file, bool is_flock, uint32_t node)
 {
-    return is_flock ? fs_lock_name("flock", file->id, 0) : fs_lock_name("fcntl", file->id, node);
+    if (is_flock)
+        return fs_lock_name("flock", file->id, 0);
+    return fs_lock_name("fcntl", file->id, node);
 }
 
 static err_t check_anchor(struct fs *fs, uint64_t id)
@@ -132,7 +134,10 @@ static err_t foreign_locks(struct file *file, const struct range_lock *wanted, u
 {
     array_add(locks, file->inode.locks);
     remove_locks(locks, file->fs->incarnation, 0);
-    for (const struct range_lock *held; (held = find_conflict(locks, wanted, task));) {
+    for (;;) {
+        const struct range_lock *held = find_conflict(locks, wanted, task);
+        if (!held)
+            break;
         TRY(check_grant(file, held, wanted));
         remove_locks(locks, held->server, held->grant);
     }
@@ -168,7 +173,8 @@ static err_t grant_for_ranges(struct file *file, struct range_lock *lock, uint32
 {
     struct file_grant found = {.user = user};
     EACH (const struct file_grant, held, file->grants) {
-        found = held->is_flock ? found : *held;
+        if (!held->is_flock)
+            found = *held;
     }
     if (!found.grant.fence) {
         TRY(take_grant(file, false, host_now() + PATIENCE, &found));
@@ -220,7 +226,8 @@ static err_t try_publish(struct file *file, void *context)
     struct lock_count count = locks_count(&next);
     const bool is_counted = count.first <= change->wanted.last && change->wanted.first <= count.last;
     if (next.lock_count.bytes && change->wanted.type == FILE_LOCK_EXCLUSIVE && is_counted) {
-        count.count += !change->task || change->task != count.task;
+        if (!change->task || change->task != count.task)
+            count.count++;
         count.task = change->task;
         next.lock_count = SLICE_OF(count);
     }
@@ -413,7 +420,9 @@ static err_t try_save(struct file *file, void *context)
         park(file, s, &locks);
         next.locks = array_slice(&locks);
     }
-    const err_t err = locks.bytes > LOCKS_MAX * sizeof(struct range_lock) ? E_FULL : file_swap(file, &next, UNSEEN);
+    err_t err = E_FULL;
+    if (locks.bytes <= LOCKS_MAX * sizeof(struct range_lock))
+        err = file_swap(file, &next, UNSEEN);
     array_free(&locks);
     return err;
 }

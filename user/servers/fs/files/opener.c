@@ -29,9 +29,9 @@ struct change_request {
 
 static struct file *enter(const struct opener *o)
 {
-    struct value *cached;
     mutex_lock(&o->file->mutex);
-    if ((cached = register_cached(o->file->fs, o->file->id))) /* link and rename bypass the open file */
+    struct value *cached = register_cached(o->file->fs, o->file->id);
+    if (cached) /* link and rename bypass the open file */
         file_adopt(o->file, cached);
     value_drop(cached);
     return o->file;
@@ -104,7 +104,9 @@ static struct permit_range range_of_read(const struct opener *o, uint64_t offset
 
 static err_t enter_and_follow(const struct opener *o)
 {
-    return o->flags & OPEN_DIRECT ? file_refresh(enter(o)) : file_follow(enter(o));
+    if (o->flags & OPEN_DIRECT)
+        return file_refresh(enter(o));
+    return file_follow(enter(o));
 }
 
 /* A program's close returns before opener_close begins, so a writer also counts for the node's other openers. */
@@ -146,7 +148,8 @@ struct opener opener_of_file(struct file *file, uint32_t flags, uint32_t user, u
     if (flags & (OPEN_WRITE | OPEN_CREATE))
         uses_add(file, id, task);
     const bool is_writer = (flags & (OPEN_WRITE | OPEN_APPEND)) == OPEN_WRITE;
-    file->permits.writers += is_writer;
+    if (is_writer)
+        file->permits.writers++;
     return (struct opener){.file = file,
                            .id = id,
                            .flags = flags,
@@ -170,11 +173,14 @@ err_t opener_open(struct fs *fs, const struct caller *caller, const char *path, 
     file->permits.arbiter_until = larger(file->permits.arbiter_until, began_at + PERMIT_TERM);
     const bool truncates = flags & OPEN_TRUNCATE && !is_new && inode.fields.header.type == FILE_REGULAR;
     *o = opener_of_file(file, flags | (truncates ? OPEN_WRITE : 0), caller->user, caller->writer.task);
-    const err_t err = truncates ? opener_truncate(o, 0, (struct origin){fence, .writer = caller->writer}) : E_OK;
+    err_t err = E_OK;
+    if (truncates)
+        err = opener_truncate(o, 0, (struct origin){fence, .writer = caller->writer});
     o->flags = flags;
     o->has_truncated = truncates;
     if (err) {
-        file->permits.writers -= o->is_writer;
+        if (o->is_writer)
+            file->permits.writers--;
         uses_remove(file, o->id);
         file_put(file);
     }
@@ -194,11 +200,14 @@ static err_t await_other_writers(struct file *file)
 
 err_t opener_close(struct opener *o)
 {
-    err_t err = o->flags & OPEN_WRITE ? opener_sync(o) : E_OK;
+    err_t err = E_OK;
+    if (o->flags & OPEN_WRITE)
+        err = opener_sync(o);
     if (!err && o->is_writer) /* ranks close a file without waiting for each other, and may then open it for reading */
         (void)await_other_writers(o->file); /* the writers of the other nodes learn of a failure */
     ASSERT(o->file->permits.writers >= o->is_writer);
-    o->file->permits.writers -= o->is_writer;
+    if (o->is_writer)
+        o->file->permits.writers--;
     locks_release(enter(o), o->id);
     if (o->file->promise.opener == o->id)
         promise_end(o->file);
@@ -362,8 +371,10 @@ err_t opener_sync_and_refresh(struct opener *o)
     if (!o->file->mapping)
         return E_OK;
     struct file *file = enter(o);
-    const err_t err = file_follow(file);
-    return leave(o, err ? err : mapping_catch_up(file));
+    err_t err = file_follow(file);
+    if (!err)
+        err = mapping_catch_up(file);
+    return leave(o, err);
 }
 
 /* Blocks for a directory. */

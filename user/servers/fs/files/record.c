@@ -142,7 +142,9 @@ static err_t await_outcome(struct fs *fs, uint64_t id, bool *committed)
         TRY(register_read(fs, id, &record));
         *committed = state_of(record) == COMMITTED;
         const bool is_decided = *committed || state_of(record) == DELETED;
-        const err_t err = is_decided ? E_OK : try_to_decide(fs, record, host_now() >= abort_at);
+        err_t err = E_OK;
+        if (!is_decided)
+            err = try_to_decide(fs, record, host_now() >= abort_at);
         value_drop(record);
         if (err || is_decided)
             return err;
@@ -225,12 +227,16 @@ static err_t require_commit(struct fs *fs, uint64_t transaction)
     bool committed;
     if (!is_known_committed(fs, transaction))
         swap_and_commit(fs, NULL, 0);
-    return is_known_committed(fs, transaction) ? E_OK : await_outcome(fs, transaction, &committed);
+    if (is_known_committed(fs, transaction))
+        return E_OK;
+    return await_outcome(fs, transaction, &committed);
 }
 
 err_t record_settle(struct fs *fs, const struct value *value)
 {
-    return value->is_staged ? require_commit(fs, transaction_of(value)) : E_OK;
+    if (value->is_staged)
+        return require_commit(fs, transaction_of(value));
+    return E_OK;
 }
 
 /* An intent is carried on only once, so that a busy register does not keep it. */
@@ -345,7 +351,8 @@ static err_t first_error(const struct swap *swaps, size_t count)
 {
     err_t err = E_OK;
     for (size_t i = 0; i < count; i++)
-        err = swaps[i].err && (!err || err == E_CONFLICT) ? swaps[i].err : err;
+        if (swaps[i].err && (!err || err == E_CONFLICT))
+            err = swaps[i].err;
     return err;
 }
 
@@ -396,7 +403,8 @@ static err_t replace_intents(struct fs *fs, struct value *const *intents, size_t
     }
     register_swap_many(fs, swaps.at, swaps.bytes / sizeof(struct swap));
     EACH (const struct swap, swap, swaps) {
-        err = swap->err && swap->err != E_CONFLICT ? swap->err : err;
+        if (swap->err && swap->err != E_CONFLICT)
+            err = swap->err;
         if (!swap->err && !swap->payload.bytes)
             array_add(&deleted, SLICE_OF(swap->expected->id));
         value_drop(swap->result);

@@ -41,11 +41,17 @@ err_t opener_xattr(struct opener *o, struct vfs_xattr_call *call, struct writer 
 {
     struct xattr_request r = {o, call, writer, .lease = o->file->fs->lease.generation};
     struct file *file = opener_enter(o);
-    err_t err = vfs_xattr_changes(call->action) ? file_refresh(file) : file_follow(file);
+    err_t err;
+    if (vfs_xattr_changes(call->action))
+        err = file_refresh(file);
+    else
+        err = file_follow(file);
     if (!err)
         err = file_retry(file, try_xattr, &r);
     mutex_unlock(&file->mutex);
-    return err ? err : r.verdict;
+    if (err)
+        return err;
+    return r.verdict;
 }
 
 err_t path_xattr(struct fs *fs, const struct caller *caller, const char *path, struct vfs_xattr_call *call)

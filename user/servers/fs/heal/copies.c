@@ -89,8 +89,13 @@ static void ask_each(struct sweep *s, const struct array *batch, enum rpc_op op)
     uint64_t count = 0, answered_at = 0;
     EACH (struct copies, c, *batch) {
         struct buffer *body = NULL;
-        if (!c->asked || sweep_check_epoch(s) || (op == RPC_PUT && (c->source = good_copy(s, c->chunk->id, &body))))
+        if (!c->asked || sweep_check_epoch(s))
             continue;
+        if (op == RPC_PUT) {
+            c->source = good_copy(s, c->chunk->id, &body);
+            if (c->source)
+                continue;
+        }
         struct question *q = &questions[count++ % window];
         finish_question(s, q, &answered_at);
         q->copies = c;
@@ -135,12 +140,15 @@ static void replicate(struct sweep *s, const struct array *batch)
 
 static err_t check_owner(struct sweep *s, const struct chunk_header *chunk, bool *is_garbage)
 {
-    err_t err = chunk->inode == s->unreadable_owner ? E_IO : collect_chunk(s->fs, chunk, &s->owner, is_garbage);
+    err_t err = E_IO;
+    if (chunk->inode != s->unreadable_owner)
+        err = collect_chunk(s->fs, chunk, &s->owner, is_garbage);
     if (err == E_IO)
         s->unreadable_owner = chunk->inode;
     if (*is_garbage) {
         s->fs->drives[0].sweep.progress.collected++;
-        s->incomplete += sweep_ask(s, RPC_DELETE, chunk->id, NO_BYTES, NULL) != E_OK;
+        if (sweep_ask(s, RPC_DELETE, chunk->id, NO_BYTES, NULL) != E_OK)
+            s->incomplete++;
     }
     return err;
 }
@@ -153,7 +161,8 @@ static void judge_lost_chunk(struct sweep *s, const struct chunk_header *chunk)
     owner_free(&s->owner);
     err_t err = check_owner(s, chunk, &is_garbage);
     if (!err || err == E_CORRUPT || err == E_NOT_FOUND) {
-        s->damaged += !is_garbage;
+        if (!is_garbage)
+            s->damaged++;
     } else if (err != E_BUSY) {
         s->incomplete++;
         s->refused++;
@@ -167,11 +176,14 @@ static void conclude(struct sweep *s, const struct copies *c)
     if (c->source == E_CORRUPT) {
         judge_lost_chunk(s, c->chunk);
     } else if (!(target & ~c->good)) {
-        s->incomplete += !c->own && sweep_ask(s, RPC_DELETE, c->chunk->id, NO_BYTES, NULL) != E_OK;
+        if (!c->own && sweep_ask(s, RPC_DELETE, c->chunk->id, NO_BYTES, NULL) != E_OK)
+            s->incomplete++;
     } else if (sweep_ask(s, RPC_HAS, c->chunk->id, NO_BYTES, NULL) != E_NOT_FOUND) { /* or its writer has deleted it */
         s->incomplete++;
-        s->refused += (c->lacking & ~c->good) != 0;
-        s->failed += !paxos_is_quorum((struct paxos_config){target, target}, c->good);
+        if (c->lacking & ~c->good)
+            s->refused++;
+        if (!paxos_is_quorum((struct paxos_config){target, target}, c->good))
+            s->failed++;
     }
 }
 

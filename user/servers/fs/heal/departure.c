@@ -125,8 +125,12 @@ static err_t inquire(struct fs *fs, uint32_t node, bool removes, struct departur
     struct array rows = {0};
     err_t err = inspect_status(fs, &status, &rows);
     if (!err) /* a client's spare store may take the place of one that is still in the target */
-        err = members_on_node(&fs->ring->target, node) ? survey_take_all(fs, &q.survey, NULL)
-                                                       : survey_take(fs, &q.survey);
+    {
+        if (members_on_node(&fs->ring->target, node))
+            err = survey_take_all(fs, &q.survey, NULL);
+        else
+            err = survey_take(fs, &q.survey);
+    }
     q.ring = fs->ring;
     q.repairing = status.health == FS_REPAIRING || status.epoch != q.ring->epoch;
     EACH (const struct fs_store_row, row, rows) { /* a worse health hides a repair */
@@ -168,7 +172,9 @@ err_t departure_ask(struct fs *fs, uint32_t node, enum fs_depart how, struct dep
     err = host_keep_get(fs, node, &boot);
     if (err == E_NOT_FOUND)
         return E_OK;
-    return err ? err : host_keep_delete(fs, node);
+    if (err)
+        return err;
+    return host_keep_delete(fs, node);
 }
 
 static err_t check_disk_can_leave(const struct ring *ring, const struct array *survey, struct surveyed *row)

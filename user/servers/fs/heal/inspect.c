@@ -110,7 +110,9 @@ static bool is_awaited(const struct ring *ring, const struct report *report)
 err_t inspect_disks(struct fs *fs, struct fs_status *status, struct array *disk_rows)
 {
     struct array survey = {0};
-    err_t err = fs->ring ? E_OK : ring_refresh(fs);
+    err_t err = E_OK;
+    if (!fs->ring)
+        err = ring_refresh(fs);
     if (!fs->ring) {
         *status = (struct fs_status){.health = err == E_NOT_FOUND ? FS_UNUSED : FS_UNAVAILABLE};
         return E_OK;
@@ -149,9 +151,11 @@ static void credit(struct fs *fs, struct array *holders, uint64_t object, uint64
     for (uint32_t i = 0; placement.config.current >> i & 1; i++) {
         struct fs_holder first = {.node = placement.replicas[i].node}, *found = NULL;
         EACH (struct fs_holder, holder, *holders) {
-            found = holder->node == first.node ? holder : found;
+            if (holder->node == first.node)
+                found = holder;
         }
-        found = found ? found : array_add(holders, SLICE_OF(first));
+        if (!found)
+            found = array_add(holders, SLICE_OF(first));
         found->bytes += bytes;
         if (member_stands_alone(&placement.replicas[i]))
             break; /* the other replicas are on the same node */

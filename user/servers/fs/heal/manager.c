@@ -47,17 +47,23 @@ static err_t create_volume(struct fs *fs, bool hurry)
     struct ring *found = NULL, *blank = allocate(sizeof *blank), *first = allocate(sizeof *first);
     const bool overdue[FS_MEMBERS_MAX] = {0};
     blank->mirrors_disks = fs_has_level(fs, LEVEL_MIRRORED_DISKS);
-    err_t err = fs->level ? survey_take_all(fs, &survey, &found) : E_AGAIN;
+    err_t err = E_AGAIN;
+    if (fs->level)
+        err = survey_take_all(fs, &survey, &found);
     EACH (const struct surveyed, row, survey) {
         if (!hurry && row->node.up && !(row->report.flags & REPORT_MOUNTED))
             err = E_AGAIN;
     }
     blank->volume = host_random() | 1;
     blank->in_memory = true;
-    if (!err && found) /* the disks have outlived the cluster's tables */
+    if (!err && found) { /* the disks have outlived the cluster's tables */
         err = ring_publish(fs, found);
-    else if (!err)
-        err = plan_next_ring(blank, &survey, overdue, first) ? publish_first(fs, first) : E_IO;
+    } else {
+        if (!err && !plan_next_ring(blank, &survey, overdue, first))
+            err = E_IO;
+        if (!err)
+            err = publish_first(fs, first);
+    }
     release(found);
     release(blank);
     release(first);
@@ -71,9 +77,11 @@ err_t volume_open(struct fs *fs)
         return E_OK;
     struct retry retry = retry_for(PATIENCE);
     mutex_lock(&fs->creating);
-    for (err_t err = E_OK; !fs->ring && err != E_NOT_SUPPORTED && retry_again(&retry);)
-        if ((err = ring_refresh(fs)) == E_NOT_FOUND)
+    for (err_t err = E_OK; !fs->ring && err != E_NOT_SUPPORTED && retry_again(&retry);) {
+        err = ring_refresh(fs);
+        if (err == E_NOT_FOUND)
             create_volume(fs, host_now() + PATIENCE / 2 > retry.deadline);
+    }
     mutex_unlock(&fs->creating);
     return fs->ring ? E_OK : E_IO;
 }
@@ -96,13 +104,17 @@ static err_t publish_abandoned(struct fs *fs, const struct array *survey, uint32
     }
     if (!is_absent || (is_stuck && members_equal(&marked->current, &fs->ring->current))) {
         release(marked);
-        return is_stuck ? sweep_on_node(fs, node, SWEEP_GIVE_UP) : E_BUSY;
+        if (!is_stuck)
+            return E_BUSY;
+        return sweep_on_node(fs, node, SWEEP_GIVE_UP);
     }
     struct ring *next = allocate(sizeof *next);
     plan_next_ring(marked, survey, overdue, next);
     next->current = marked->current;
     next->in_memory = marked->in_memory;
-    err_t err = next->target.count ? ring_publish(fs, next) : E_IO;
+    err_t err = E_IO;
+    if (next->target.count)
+        err = ring_publish(fs, next);
     release(marked);
     release(next);
     return err;
@@ -130,7 +142,8 @@ static void track_pair(struct manager *m, const struct array *survey)
     const bool is_pair = mirroring_is_pair(ring);
     uint32_t up = 0;
     for (uint32_t i = 0; is_pair && i < ring->current.count; i++)
-        up += survey_state(survey, ring, &ring->current.at[i]) == FS_STORE_UP;
+        if (survey_state(survey, ring, &ring->current.at[i]) == FS_STORE_UP)
+            up++;
     m->pair_was_up = up == 2 || (up == 1 && m->pair_was_up);
     if (is_pair && !up)
         memset(m->absences, 0, sizeof m->absences);

@@ -53,7 +53,8 @@ err_t pass_advance(struct sweep *s, struct sweep_state *position, struct pace *p
     TRY(sweep_check_epoch(s));
     pace->visited += count;
     position->after = last;
-    position->pass += !last;
+    if (!last)
+        position->pass++;
     return E_OK;
 }
 

@@ -123,7 +123,8 @@ static void add_store(const struct plan *p, const struct surveyed *row)
     if (mirroring_refuses(p->ring, p->survey, row))
         return;
     const struct member *known = members_find(&p->ring->current, report->store);
-    known = known ? known : members_find(&p->ring->target, report->store);
+    if (!known)
+        known = members_find(&p->ring->target, report->store);
     struct member member = {.store = report->store, .node = (uint16_t)row->node.node};
     member.position = known ? known->position : new_position(p, member.node);
     member.weight = (uint32_t)smaller(larger(report->row.total_bytes / WEIGHT_UNIT, 1), HASHRING_WEIGHT_MAX);
@@ -208,7 +209,8 @@ static const struct surveyed *best_newcomer(const struct plan *p, const struct n
         const uint32_t domain = domain_of(row);
         uint32_t stores = 0;
         for (uint32_t i = 0; i < target->count; i++)
-            stores += target->at[i].domain == domain;
+            if (target->at[i].domain == domain)
+                stores++;
         if (stores < fewest) {
             fewest = stores;
             best = row;
@@ -223,8 +225,10 @@ static void add_newcomers(const struct plan *p)
     add_undrained(p, &p->ring->target);
     for (uint32_t i = 0; i < p->next->target.count; i++)
         node_set_add(&tried, p->next->target.at[i].node);
-    for (const struct surveyed *best;
-         members_hosts(&p->next->target) < RING_HOSTS_MAX && (best = best_newcomer(p, &tried));) {
+    while (members_hosts(&p->next->target) < RING_HOSTS_MAX) {
+        const struct surveyed *best = best_newcomer(p, &tried);
+        if (!best)
+            break;
         node_set_add(&tried, best->node.node);
         EACH (const struct surveyed, row, *p->survey) {
             if (row->node.node == best->node.node && !is_drained(row))

@@ -113,7 +113,9 @@ static void delete_contents(struct fs *fs, const struct inode *inode, const stru
  * the answer holds for a swap of the value that was read before. */
 static err_t confirm_unlinked(struct fs *fs, uint64_t inode, uint64_t link)
 {
-    const err_t err = link && fs_is_restored_id(fs, inode) ? links_require(fs, inode, link) : E_NO_ENTRY;
+    err_t err = E_NO_ENTRY;
+    if (link && fs_is_restored_id(fs, inode))
+        err = links_require(fs, inode, link);
     if (!err)
         return E_EXISTS;
     return err == E_NO_ENTRY ? E_OK : err;
@@ -134,7 +136,9 @@ static err_t try_drop_link(struct fs *fs, struct inode *inode, uint64_t dropped,
     if (deletes)
         inode->fields.header.type = RECORD_NONE;
     struct value *written = NULL;
-    err_t err = changed || deletes ? inode_swap(fs, inode, HOUSEKEEPING, &written) : E_OK;
+    err_t err = E_OK;
+    if (changed || deletes)
+        err = inode_swap(fs, inode, HOUSEKEEPING, &written);
     array_free(&links);
     TRY(err);
     if (deletes) {
@@ -281,7 +285,8 @@ static void finish_transactions(struct fs *fs, struct slice ids, struct array *f
 {
     for (err_t err = E_OK; ids.bytes && err != E_IO; ids = slice_from(ids, GROUP_TRANSACTIONS * sizeof(uint64_t))) {
         struct slice group = {ids.at, smaller(ids.bytes, GROUP_TRANSACTIONS * sizeof(uint64_t))};
-        if (!(err = transactions_finish(fs, group)))
+        err = transactions_finish(fs, group);
+        if (!err)
             array_add(finished, group);
         leave_to_audits(fs, err);
     }
@@ -309,9 +314,10 @@ static void reap_batch(struct fs *fs, struct slice batch, struct array *still_op
     EACH (const struct garbage, garbage, left) {
         if (err == E_IO)
             break;
-        err = garbage->kind == GARBAGE_LINK
-                  ? reaper_drop_link(fs, *garbage, ids_contain(array_slice(&open), garbage->id))
-                  : delete_register(fs, garbage->id);
+        if (garbage->kind == GARBAGE_LINK)
+            err = reaper_drop_link(fs, *garbage, ids_contain(array_slice(&open), garbage->id));
+        else
+            err = delete_register(fs, garbage->id);
         if (err == E_FULL && fs->reaper.postponed.bytes < QUEUE_ITEMS_MAX * sizeof *garbage)
             array_add(&fs->reaper.postponed, SLICE_OF(*garbage));
         if (err == E_BUSY && !ids_contain(array_slice(still_open), garbage->id))

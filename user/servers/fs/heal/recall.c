@@ -111,7 +111,9 @@ static err_t start_adoption(struct sweep *s, struct fanout *read, struct call *a
     uint64_t id = read->header.object;
     fanout_wait_all(read);
     TRY(sweep_ask(s, RPC_PEEK, id, SLICE_OF(none), &own));
-    err_t err = s->fs->ring->epoch == s->epoch ? choose(s, read, own, &chosen) : E_STALE_FENCE;
+    err_t err = E_STALE_FENCE;
+    if (s->fs->ring->epoch == s->epoch)
+        err = choose(s, read, own, &chosen);
     if (!err) {
         struct paxos_ballot ballot = accepted_in(chosen);
         struct slice value = slice_from(buffer_slice(chosen), sizeof(struct paxos_acceptor));
@@ -144,7 +146,8 @@ static err_t recall_registers(struct sweep *s, struct slice ids)
         err = start_adoption(s, &reads[i], &adoptions[i]);
     for (size_t i = 0; i < count; i++) {
         err_t stored = rpc_wait(&adoptions[i], host_now() + PATIENCE);
-        err = err ? err : stored;
+        if (!err)
+            err = stored;
         rpc_end(s->fs, &adoptions[i]);
         fanout_end(&reads[i]);
     }
@@ -163,7 +166,9 @@ static err_t recall_chunk(struct sweep *s, uint64_t id)
         return err == E_NOT_FOUND || err == E_CORRUPT ? E_OK : err;
     err = sweep_ask(s, RPC_PUT, id, buffer_slice(chunk), NULL);
     buffer_drop(chunk);
-    return err ? err : sweep_ask(s, RPC_VERIFY, id, NO_BYTES, NULL);
+    if (err)
+        return err;
+    return sweep_ask(s, RPC_VERIFY, id, NO_BYTES, NULL);
 }
 
 static err_t recall_objects(struct sweep *s, const struct batch *b)
@@ -185,7 +190,9 @@ static err_t recall_range(struct sweep *s, struct doubt range, uint32_t doubts_r
         struct batch b = {.range = range, .complete = true};
         list_batch(s, &b);
         bool gives_up = s->drive->sweep.gives_up;
-        err_t err = b.complete || gives_up ? recall_objects(s, &b) : E_IO;
+        err_t err = E_IO;
+        if (b.complete || gives_up)
+            err = recall_objects(s, &b);
         array_free(&b.ids);
         if (store->doubts_raised != doubts_raised || s->fs->ring->epoch != s->epoch)
             return E_AGAIN;

@@ -141,7 +141,9 @@ err_t survey_take_also(struct fs *fs, struct node_set wanted, struct array *surv
 
 err_t survey_take(struct fs *fs, struct array *survey)
 {
-    return fs->ring ? survey_take_also(fs, (struct node_set){0}, survey) : survey_take_all(fs, survey, NULL);
+    if (fs->ring)
+        return survey_take_also(fs, (struct node_set){0}, survey);
+    return survey_take_all(fs, survey, NULL);
 }
 
 err_t survey_take_all(struct fs *fs, struct array *survey, struct ring **newest_ring)

@@ -86,7 +86,9 @@ static bool save_notes(struct schedule *plan)
 /* What failed may succeed after the event that led to a new request. */
 static err_t check_progress(const struct sweep *s)
 {
-    return s->failed && s->drive->sweep.wanted ? E_AGAIN : sweep_check_epoch(s);
+    if (s->failed && s->drive->sweep.wanted)
+        return E_AGAIN;
+    return sweep_check_epoch(s);
 }
 
 /* The store saves its state with its next commit. A store that was mounted anew may have other records. */
@@ -172,7 +174,9 @@ static void repair(struct schedule *plan)
     drive->sweep.progress.activity = FS_REPAIR;
     drive->sweep.progress.visited = drive->sweep.progress.seconds_left = 0;
     drive->sweep.is_leading = true;
-    err_t err = s.store ? repair_store(plan, &s) : E_OK;
+    err_t err = E_OK;
+    if (s.store)
+        err = repair_store(plan, &s);
     drive->sweep.is_leading = false;
     if (!err) {
         drive->sweep.swept_epoch = s.failed ? 0 : s.epoch;

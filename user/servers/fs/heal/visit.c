@@ -35,14 +35,17 @@ struct comparison {
 static const struct member *member_in(const struct drive *drive, const struct members *members)
 {
     const struct store *store = drive->replica.store;
-    return store && store->id ? members_find(members, store->id) : drives_missing(drive->fs, members);
+    if (store && store->id)
+        return members_find(members, store->id);
+    return drives_missing(drive->fs, members);
 }
 
 struct sweep sweep_begin(struct drive *drive)
 {
     struct fs *fs = drive->fs;
     const struct member *member = member_in(drive, &fs->ring->target);
-    member = member ? member : member_in(drive, &fs->ring->current);
+    if (!member)
+        member = member_in(drive, &fs->ring->current);
     const bool is_here = member && member->node == fs->node;
     return (struct sweep){.fs = fs, .drive = drive, .store = is_here ? member->store : 0, .epoch = fs->ring->epoch};
 }
@@ -89,8 +92,10 @@ static void visit_register(struct sweep *s, uint64_t id)
     bool complete;
     struct paxos_ballot any = {s->epoch, UINT64_MAX, UINT64_MAX};
     err_t err = register_repair(s->fs, id, &value, &complete);
-    s->incomplete += !complete;
-    s->failed += err != E_OK;
+    if (!complete)
+        s->incomplete++;
+    if (err != E_OK)
+        s->failed++;
     if (err == E_CORRUPT)
         note_unreadable_register(s, id);
     if (err)
@@ -215,8 +220,8 @@ void visit_differing(struct sweep *s, enum table table, struct slice listed)
         bool stays = placement.config.current == placement.config.target && sweep_own_replica(s, object->id);
         if (!stays || (same | silent) != placement.config.target || !paxos_is_quorum(placement.config, same))
             array_add(&differing, SLICE_OF(*object));
-        else
-            s->incomplete += silent != 0;
+        else if (silent != 0)
+            s->incomplete++;
     }
     EACH (struct comparison, c, comparisons) {
         rpc_end(s->fs, &c->call);

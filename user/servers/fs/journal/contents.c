@@ -160,7 +160,9 @@ static err_t record(struct journal *j, struct file *file, uint64_t bytes, bool w
     const err_t err = batch_finish(&b);
     if (!err && overwritten)
         remember_saved(file, tenure);
-    return err == E_FULL ? journal_abandon(j, NULL) : err;
+    if (err != E_FULL)
+        return err;
+    return journal_abandon(j, NULL);
 }
 
 /* A claim of a stale inode would look like a change that another program has overtaken. */
@@ -218,8 +220,11 @@ err_t journal_contents(struct file *file, struct inode *next, bool writes, struc
     TRY(journal_enter(file->fs, writer, &j));
     if (!j)
         return E_OK;
-    const err_t err =
-        j->state == JOURNAL_OF_0_3 ? released_contents(j, file, next) : record_attempt(j, file, next, writes, attempts);
+    err_t err;
+    if (j->state == JOURNAL_OF_0_3)
+        err = released_contents(j, file, next);
+    else
+        err = record_attempt(j, file, next, writes, attempts);
     if (j->state == JOURNAL_RECORDS)
         next->tenure = SLICE_OF(attempts->tenure);
     journal_leave(j);

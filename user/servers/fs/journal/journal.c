@@ -47,7 +47,10 @@ static uint64_t forget_old(struct fs *fs, uint64_t task)
 {
     uint64_t kept_bytes = 0;
     uint32_t count = 0;
-    for (struct journal **link = &fs->journals, *j; (j = *link);) {
+    for (struct journal **link = &fs->journals, *j;;) {
+        j = *link;
+        if (!j)
+            break;
         if (j->task == task)
             kept_bytes = larger(kept_bytes, j->kept_bytes);
         if (j->users || (j->task != task && ++count < JOURNALS_KEPT)) {
@@ -181,7 +184,9 @@ static err_t spare_reserve(struct journal *j)
         j->role = directory.fields.group == OWNER_ADMIN ? ROLE_ADMIN : ROLE_LIMITED;
         value_drop(directory.value);
     }
-    return j->role == ROLE_ADMIN ? E_OK : reserve_check(j->fs);
+    if (j->role == ROLE_ADMIN)
+        return E_OK;
+    return reserve_check(j->fs);
 }
 
 /* One append, so a commit never holds a part of a record. */
@@ -189,8 +194,11 @@ void batch_append(struct batch *b, struct slice records)
 {
     if (b->err || !records.bytes)
         return;
-    if (!b->undoes && (b->err = spare_reserve(b->journal)))
-        return;
+    if (!b->undoes) {
+        b->err = spare_reserve(b->journal);
+        if (b->err)
+            return;
+    }
     mutex_lock(&b->file->mutex);
     b->err = file_buffer_write(b->file, FILE_OFFSET_OWN, records, as_writer);
     mutex_unlock(&b->file->mutex);
@@ -321,7 +329,9 @@ err_t journal_abandon_for(struct fs *fs, struct writer writer, const char *deed)
 {
     struct journal *j;
     TRY(journal_enter(fs, writer, &j));
-    const err_t err = j ? journal_abandon(j, deed) : E_OK;
+    err_t err = E_OK;
+    if (j)
+        err = journal_abandon(j, deed);
     journal_leave(j);
     return err;
 }
@@ -352,7 +362,9 @@ err_t journal_watch_space(struct fs *fs, struct writer writer, uint64_t written_
     if (j->allowance && host_now() < j->checked_at + SECOND)
         return E_OK;
     j->users++;
-    const err_t err = is_in_the_way(j, kept_bytes) ? journal_abandon(j, NULL) : E_OK;
+    err_t err = E_OK;
+    if (is_in_the_way(j, kept_bytes))
+        err = journal_abandon(j, NULL);
     journal_leave(j);
     return err;
 }

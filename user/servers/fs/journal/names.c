@@ -84,7 +84,9 @@ static void claim(struct view *view, struct naming *c, struct inode *inode, uint
 /* Once for a request. */
 static err_t add_for_0_3(struct naming *c, const struct inode *inode, const char *added)
 {
-    return is_of_0_3(c) && !c->count++ ? released_name(c->journal, inode, c->path, added) : E_OK;
+    if (is_of_0_3(c) && !c->count++)
+        return released_name(c->journal, inode, c->path, added);
+    return E_OK;
 }
 
 err_t naming_create(struct naming *c, const struct slot *to, struct inode *inode, struct tenure *storage)
@@ -112,8 +114,11 @@ err_t naming_create_unnamed(struct fs *fs, struct writer writer, struct inode *i
 
 err_t naming_link(struct view *view, struct naming *c, const struct slot *to, struct inode *inode)
 {
-    if (!records(c))
-        return is_of_0_3(c) ? released_abandon(c->journal, "made a hard link") : E_OK;
+    if (!records(c)) {
+        if (is_of_0_3(c))
+            return released_abandon(c->journal, "made a hard link");
+        return E_OK;
+    }
     if (inode_is_removed(inode) && inode_tenure(inode).is_new) /* no record has that token */
         inode->tenure = NO_BYTES;
     claim(view, c, inode, c->link);

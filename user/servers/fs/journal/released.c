@@ -89,7 +89,9 @@ err_t released_name(struct journal *j, const struct inode *inode, const char *re
         base_format(deed, sizeof deed, "removed, renamed or replaced /data%s", removed);
         return released_abandon(j, deed);
     }
-    return added ? record(j, (struct journal_record){.kind = JOURNAL_CREATED}, added) : E_OK;
+    if (added)
+        return record(j, (struct journal_record){.kind = JOURNAL_CREATED}, added);
+    return E_OK;
 }
 
 void released_name_ended(struct journal *j, const char *added, err_t outcome, uint64_t created)

@@ -90,7 +90,9 @@ static err_t detach_changed(struct loan *loan, const struct loan_holder *holder,
         TRY(detach_replaced(loan, holder, newer, 1, index));
     TRY(detach_patched(loan, holder, loan->state.inode.patches));
     TRY(detach_patched(loan, holder, newer->patches));
-    return slices_equal(loan->state.inode.data, newer->data) ? E_OK : detach(loan, holder, 0);
+    if (slices_equal(loan->state.inode.data, newer->data))
+        return E_OK;
+    return detach(loan, holder, 0);
 }
 
 static err_t move_to_newest(struct loan *loan, const struct loan_holder *holder)
@@ -100,7 +102,8 @@ static err_t move_to_newest(struct loan *loan, const struct loan_holder *holder)
     err_t err = loan_begin(loan->file, &newer);
     mutex_unlock(&loan->file->mutex);
     TRY(err);
-    if (!(err = detach_changed(loan, holder, &newer.state.inode))) {
+    err = detach_changed(loan, holder, &newer.state.inode);
+    if (!err) {
         const struct inode older = loan->state.inode;
         loan->state.inode = newer.state.inode;
         newer.state.inode = older;
@@ -112,7 +115,9 @@ static err_t move_to_newest(struct loan *loan, const struct loan_holder *holder)
 err_t loan_yield(struct loan *loan, const struct loan_holder *holder)
 {
     array_grow(&loan->detached, holder->high / CHUNK_BYTES / 8 + 1);
-    const err_t err = holder->saves_all ? E_NOT_SUPPORTED : move_to_newest(loan, holder);
+    err_t err = E_NOT_SUPPORTED;
+    if (!holder->saves_all)
+        err = move_to_newest(loan, holder);
     if (err != E_NOT_SUPPORTED)
         return err;
     for (uint64_t at = holder->low; at < holder->high; at += CHUNK_BYTES)

@@ -253,7 +253,9 @@ err_t mapping_catch_up(struct file *file)
         const uint32_t changes = unseen_changes(file);
         const uint64_t before = m->bytes;
         TRY(follow_size(file));
-        const err_t err = m->seen != changes || m->bytes > before ? update_pages(file) : E_OK;
+        err_t err = E_OK;
+        if (m->seen != changes || m->bytes > before)
+            err = update_pages(file);
         if (err) {
             (void)resize(file, smaller(before, m->bytes)); /* what was not loaded must not read as zero */
             return err;
@@ -461,7 +463,9 @@ void mapping_lose_writes(struct file *file)
 static err_t clean(struct file *file)
 {
     struct mapping *m = file->mapping;
-    const err_t err = file->counts.pinned ? file_commit_stores(file) : E_OK;
+    err_t err = E_OK;
+    if (file->counts.pinned)
+        err = file_commit_stores(file);
     m->cleaned_at = host_now();
     TRY(err);
     m->failure = E_OK;
@@ -480,7 +484,8 @@ static void clean_if_due(struct file *file)
     const bool is_old = host_now() > m->cleaned_at + MAPPING_COMMIT_PERIOD;
     const bool is_large = file->counts.pinned >= PINNED_BLOCKS_MAX ||
                           file->counts.pinned_pages * PAGE_BYTES >= host_pages_bytes_max() / PINNED_SHARE;
-    if (m->failure ? m->failure == E_FULL && is_old : is_old || is_large)
+    const bool is_due = m->failure ? m->failure == E_FULL && is_old : is_old || is_large;
+    if (is_due)
         (void)clean(file);
 }
 
@@ -560,7 +565,9 @@ static err_t try_fault(struct file *file, uint64_t offset, bool stores)
         return E_RANGE;
     if (stores)
         return pin(file, offset);
-    return host_pages_read(file->mapping->cache, offset, &(uint8_t){0}, 1) ? E_OK : supply_block(file, offset);
+    if (host_pages_read(file->mapping->cache, offset, &(uint8_t){0}, 1))
+        return E_OK;
+    return supply_block(file, offset);
 }
 
 /* Cleaning frees the space that pinned blocks hold. It must have committed something, or an instruction that stores to
@@ -590,7 +597,9 @@ err_t mapping_fault(struct file *file, uint64_t offset, bool stores)
     ASSERT(offset % PAGE_BYTES == 0);
     file->refs++;
     mutex_lock(&file->mutex);
-    const err_t err = file->mapping ? serve_fault(file, offset, stores) : E_GONE;
+    err_t err = E_GONE;
+    if (file->mapping)
+        err = serve_fault(file, offset, stores);
     mutex_unlock(&file->mutex);
     file_put(file);
     return err;
@@ -680,7 +689,9 @@ static err_t attach(struct file *file, struct mapping m)
     struct fs *fs = file->fs;
     ASSERT(!file->mapping);
     TRY(host_pages_create(NULL, &m.baseline));
-    const err_t err = m.bytes == PAGE_BYTES ? E_OK : host_pages_resize(m.baseline, m.bytes);
+    err_t err = E_OK;
+    if (m.bytes != PAGE_BYTES)
+        err = host_pages_resize(m.baseline, m.bytes);
     if (err) {
         host_pages_destroy(m.baseline);
         return err;
@@ -707,7 +718,9 @@ static err_t create(struct file *file)
     const err_t err = attach(file, m);
     if (err)
         host_pages_destroy(m.cache);
-    return err ? err : mapping_catch_up(file);
+    if (err)
+        return err;
+    return mapping_catch_up(file);
 }
 
 err_t mapping_resume(struct file *file, struct host_pages *cache, const struct mapping_notes *notes)

@@ -28,7 +28,9 @@ static uint64_t id_of(const struct buffer *chunk)
 static uint64_t checksum_of(const struct buffer *chunk)
 {
     const struct slice summed = slice_from(buffer_slice(chunk), sizeof(uint64_t));
-    return summed.bytes < CHUNK_BYTES ? checksum(summed, 0) : host_checksum(summed);
+    if (summed.bytes < CHUNK_BYTES)
+        return checksum(summed, 0);
+    return host_checksum(summed);
 }
 
 struct buffer *chunk_make(struct chunk_header header, struct slice data)
@@ -94,7 +96,7 @@ static err_t finish_put(struct fanout *put)
 {
     struct retry retry = retry_for(PATIENCE);
     err_t err;
-    while ((err = fanout_wait_quorum(put)) == E_AGAIN && retry_again(&retry))
+    for (err = fanout_wait_quorum(put); err == E_AGAIN && retry_again(&retry); err = fanout_wait_quorum(put))
         restart_put(put);
     if (err)
         return err == E_AGAIN ? E_IO : err;
@@ -126,10 +128,13 @@ static void finish_oldest(struct fs *fs, struct uploads *uploads)
     struct upload *upload = uploads->first;
     if (upload->lingers)
         end_lingering(fs, uploads);
-    if (!uploads->err && (uploads->err = finish_put(&upload->put)) == E_FULL && !uploads->is_impatient) {
-        reaper_flush(fs);
-        restart_put(&upload->put);
+    if (!uploads->err) {
         uploads->err = finish_put(&upload->put);
+        if (uploads->err == E_FULL && !uploads->is_impatient) {
+            reaper_flush(fs);
+            restart_put(&upload->put);
+            uploads->err = finish_put(&upload->put);
+        }
     }
     uploads->first = upload->next;
     fs->chunks.uploading--;
@@ -149,10 +154,12 @@ static void make_room(struct fs *fs, struct uploads *uploads)
     while (uploads->first && fs->chunks.uploading > UPLOADS_MIN + *extra) {
         const uint64_t started = uploads->first->put.started;
         finish_oldest(fs, uploads);
-        if (host_now() - started > UPLOAD_TIME)
-            *extra -= *extra > 0;
-        else if (UPLOADS_MIN + *extra < uploads_max())
+        if (host_now() - started > UPLOAD_TIME) {
+            if (*extra > 0)
+                (*extra)--;
+        } else if (UPLOADS_MIN + *extra < uploads_max()) {
             ++*extra;
+        }
     }
 }
 
@@ -210,7 +217,7 @@ static err_t try_fetch(struct fanout *get, bool repairs, struct buffer **chunk)
     *chunk = NULL;
     for (bool asked = get->sent != 0; !*chunk && (asked || fanout_send_next(get)); asked = false) {
         uint64_t deadline = host_now() + (get->sent == fanout_all(get) ? RPC_PATIENCE : HEDGE_DELAY);
-        while (!(*chunk = good_reply(get)) && fanout_wait(get, deadline))
+        for (*chunk = good_reply(get); !*chunk && fanout_wait(get, deadline); *chunk = good_reply(get))
             continue;
     }
     uint32_t missing = fanout_with(get, E_NOT_FOUND), bad = missing | fanout_with(get, E_CORRUPT);
@@ -313,7 +320,8 @@ err_t chunk_read(struct fs *fs, uint64_t id, struct buffer **chunk)
             return E_OK;
         }
     }
-    if (!(*chunk = host_cache_get(fs, id))) {
+    *chunk = host_cache_get(fs, id);
+    if (!*chunk) {
         if (!take_prefetched(fs, id, chunk))
             TRY(chunk_fetch(fs, id, chunk));
         host_cache_put(fs, id, *chunk);

@@ -75,7 +75,9 @@ err_t handover_take(struct fs *fs, struct value *value)
     struct value *cached = register_cached(fs, value->id);
     struct value *noted = cached && value_same(cached, value) ? cached : value;
     const bool is_own = value_writer(noted) == fs->node;
-    const err_t err = noted->promised && !is_own ? E_OK : handover_request(fs, noted, true);
+    err_t err = E_OK;
+    if (!noted->promised || is_own)
+        err = handover_request(fs, noted, true);
     if (!err && is_own)
         noted->turn = (struct turn){host_now(), fs->node};
     value_drop(cached);
@@ -102,7 +104,9 @@ err_t handover_serve(struct fs *fs, const struct envelope *request)
         return E_BAD_MESSAGE;
     node_set_remove(&fs->rpc.suspects, request->node);
     struct value *cached = register_cached(fs, request->header.object);
-    const err_t err = cached ? hand_over(fs, cached, request->node, body) : E_NOT_FOUND;
+    err_t err = E_NOT_FOUND;
+    if (cached)
+        err = hand_over(fs, cached, request->node, body);
     value_drop(cached);
     return err;
 }

@@ -73,7 +73,7 @@ static void advance(struct fs *fs, struct kept_queue *q)
     }
     if (host_now() < q->aged_at + WAIT_LIMIT / 2)
         return;
-    while ((request = queue_pop(&q->older)))
+    for (request = queue_pop(&q->older); request; request = queue_pop(&q->older))
         rpc_reply(fs, request, E_AGAIN, NULL);
     q->older = q->newer;
     q->newer = (struct queue){0};

@@ -300,7 +300,9 @@ bool register_is_claimed(struct fs *fs, uint64_t id)
 static err_t check_lease(const struct proposal *p, bool always, uint64_t deadline)
 {
     uint32_t lease = p->terms.lease;
-    return lease && (always || !lease_is_confirmed(p->fs, lease)) ? lease_confirm(p->fs, lease, deadline) : E_OK;
+    if (lease && (always || !lease_is_confirmed(p->fs, lease)))
+        return lease_confirm(p->fs, lease, deadline);
+    return E_OK;
 }
 
 /* All or none, so that two batches cannot wait for each other. Blocks. */
@@ -363,19 +365,26 @@ static void propose(struct fs *fs, struct proposal *batch, size_t count, uint64_
     struct proposal *end = batch + count, *p;
     struct queue_place place = {0};
     bool claimed = claim_all(fs, batch, count, retry.deadline);
-    for (p = batch; p < end; p++)
+    for (p = batch; p < end; p++) {
+        if (!p->err && !claimed)
+            p->err = E_IO;
         if (!p->err)
-            p->err = claimed ? check_lease(p, changes_foreign_value(p), retry.deadline) : E_IO;
+            p->err = check_lease(p, changes_foreign_value(p), retry.deadline);
+    }
     for (p = batch; p < end; p++)
         if (!p->err)
             p->err = begin_first_round(p);
     while (finish_round(batch, count) && await_next_round(batch, count, &retry, &place))
         for (p = batch; p < end; p++)
-            if (p->err == E_AGAIN && !(p->err = check_lease(p, false, retry.deadline)))
-                begin_phase(p, PHASE_PREPARE, RPC_PREPARE, register_new_ballot(fs), NO_BYTES);
+            if (p->err == E_AGAIN) {
+                p->err = check_lease(p, false, retry.deadline);
+                if (!p->err)
+                    begin_phase(p, PHASE_PREPARE, RPC_PREPARE, register_new_ballot(fs), NO_BYTES);
+            }
     for (p = batch; p < end && claimed; p++) {
         *find_claim(fs, p->id) = p->claim.next;
-        p->err = p->err == E_AGAIN ? E_IO : p->err;
+        if (p->err == E_AGAIN)
+            p->err = E_IO;
     }
     host_wake(&fs->registers.unclaimed);
     queues_leave(fs, &place);
@@ -594,7 +603,9 @@ static err_t finish_read(struct fanout *f, struct value *known, struct value **v
         return register_read(f->fs, f->header.object, value); /* all clients may meet the new epoch at once */
     if (err == E_AGAIN && fs_is_crowded(f->fs))
         err = await_others_paxos(f, known, value);
-    return err == E_AGAIN ? settle(f->fs, f->header.object, f->started, value) : err;
+    if (err != E_AGAIN)
+        return err;
+    return settle(f->fs, f->header.object, f->started, value);
 }
 
 static uint32_t replicas_with(const struct fanout *f, struct paxos_ballot ballot)
@@ -719,7 +730,8 @@ static bool restore_unreadable(const struct fanout *survey)
             fanout_send(&f, f.header.epoch == survey->header.epoch ? 1u << bad : 0);
             fanout_wait_responsive(&f, f.started + RPC_PATIENCE);
             restored |= fanout_with(&f, E_OK) != 0;
-            survey->fs->drives[0].sweep.progress.repaired += fanout_with(&f, E_OK) != 0;
+            if (fanout_with(&f, E_OK) != 0)
+                survey->fs->drives[0].sweep.progress.repaired++;
             fanout_end(&f);
             break;
         }

@@ -49,7 +49,7 @@ static struct queue take_round(struct fs *fs, struct array *items, struct node_s
 {
     struct queue waiting = fs->relay.to_merge, round = {0};
     fs->relay.to_merge = (struct queue){0};
-    for (struct envelope *request; (request = queue_pop(&waiting));) {
+    for (struct envelope *request = queue_pop(&waiting); request; request = queue_pop(&waiting)) {
         const struct relayed_question question = question_of(request);
         const bool fits = !round.first || (question.op == question_of(round.first).op &&
                                            items->bytes + items_of(request).bytes <= CHUNK_BYTES);

@@ -132,7 +132,8 @@ uint32_t members_hosts(const struct members *members)
     bool is_seen[HASHRING_HOSTS] = {0};
     uint32_t count = 0;
     for (const struct member *member = members->at; member < members->at + members->count; member++) {
-        count += !is_seen[member_host(member)];
+        if (!is_seen[member_host(member)])
+            count++;
         is_seen[member_host(member)] = true;
     }
     return count;

@@ -26,7 +26,8 @@ err_t special_make(const struct caller *caller, const char *path, const struct d
         return E_NOT_SUPPORTED;
     err_t err = path_create(&the_fs, caller, path, in->kind, in->mode, NO_BYTES, &inode);
     if (!err && in->kind == FILE_SOCKET && in->endpoint) {
-        if ((err = proxy_of(&inode, caller->user, in->endpoint, &proxy)))
+        err = proxy_of(&inode, caller->user, in->endpoint, &proxy);
+        if (err)
             (void)path_remove(&the_fs, caller, path, false);
         else
             os_handle_close(proxy);
@@ -39,7 +40,9 @@ err_t special_make(const struct caller *caller, const char *path, const struct d
 err_t special_redirect(struct opener *o, struct directory_open_at_out *out)
 {
     handle_t proxy;
-    err_t err = out->kind == FILE_PIPE ? E_NODE_BOUND : proxy_of(&o->file->inode, o->user, HANDLE_NONE, &proxy);
+    err_t err = E_NODE_BOUND;
+    if (out->kind != FILE_PIPE)
+        err = proxy_of(&o->file->inode, o->user, HANDLE_NONE, &proxy);
     if (!err) {
         err = special_open(proxy, os_deadline_ms(NAMES_CALL_MS), o->flags, &out->file, NULL, NULL);
         os_handle_close(proxy);
@@ -53,7 +56,9 @@ static err_t on_find(struct request *r, const struct special_find_at_in *in, str
     struct inode inode;
     TRY(request_look_up_at(r, in->directory, in->path, in->follow, &inode));
     const bool is_pipe = inode.fields.header.type == FILE_PIPE;
-    const err_t err = is_pipe ? proxy_of(&inode, badge_user(r->badge), HANDLE_NONE, &out->proxy) : E_NODE_BOUND;
+    err_t err = E_NODE_BOUND;
+    if (is_pipe)
+        err = proxy_of(&inode, badge_user(r->badge), HANDLE_NONE, &out->proxy);
     value_drop(inode.value);
     out->proxy_give = true;
     return err;

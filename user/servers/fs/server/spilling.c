@@ -11,8 +11,10 @@ err_t host_scratch_held(struct fs *fs, uint64_t store, struct array *slots)
 {
     uint8_t *some = host_resize(NULL, SCRATCH_HELD_SLOTS_MAX);
     err_t err;
-    for (uint32_t position = 0, bytes;
-         !(err = NAMES_CALL(scratch_held, store, position, &position, some, SCRATCH_HELD_SLOTS_MAX, &bytes));) {
+    for (uint32_t position = 0, bytes;;) {
+        err = NAMES_CALL(scratch_held, store, position, &position, some, SCRATCH_HELD_SLOTS_MAX, &bytes);
+        if (err)
+            break;
         if (bytes)
             array_add(slots, (struct slice){some, bytes});
         if (!position)

@@ -35,7 +35,7 @@ void watched_report(const struct file_event *event)
 {
     if (NAMES_CALL(inotify_report, event, sizeof *event) == E_OK)
         return;
-    for (struct watched *w = NULL; (w = next_watched(w));)
+    for (struct watched *w = next_watched(NULL); w; w = next_watched(w))
         w->has_gap = true;
 }
 
@@ -104,7 +104,8 @@ void watched_set_name(const struct file_name *name, uint64_t inode, uint32_t kin
     n->told = inode;
     n->told_kind = (uint8_t)kind;
     n->is_touched = true;
-    w->scans_due += !w->scans_due;
+    if (!w->scans_due)
+        w->scans_due++;
 }
 
 static err_t see_entry(const struct entry *e, void *watched)
@@ -122,7 +123,7 @@ static err_t see_entry(const struct entry *e, void *watched)
 /* Blocks. A directory that is too large can only report that something has changed. */
 static err_t scan(struct watched *w)
 {
-    for (struct name *n = NULL; (n = next_name(w, n));) {
+    for (struct name *n = next_name(w, NULL); n; n = next_name(w, n)) {
         n->seen = 0;
         n->is_touched = false;
     }
@@ -227,7 +228,9 @@ static err_t refresh(struct watched *w, bool only_if_new)
 {
     w->holds++;
     mutex_lock(&w->reading);
-    const err_t err = only_if_new && w->is_known ? E_OK : read_again(w);
+    err_t err = E_OK;
+    if (!only_if_new || !w->is_known)
+        err = read_again(w);
     mutex_unlock(&w->reading);
     w->holds--;
     return err;
@@ -254,10 +257,18 @@ static void copy_masks(void)
     struct array all = {0};
     uint32_t index = 0, bytes;
     err_t err;
-    while (!(err = NAMES_CALL(inotify_watched, index, &index, rows, sizeof rows, &bytes)) && bytes)
+    for (;;) {
+        err = NAMES_CALL(inotify_watched, index, &index, rows, sizeof rows, &bytes);
+        if (err || !bytes)
+            break;
         array_add(&all, (struct slice){rows, bytes});
-    for (struct watched *w = NULL; !err && (w = next_watched(w));)
+    }
+    for (struct watched *w = NULL; !err;) {
+        w = next_watched(w);
+        if (!w)
+            break;
         w->mask = 0;
+    }
     EACH (const struct watched_file, row, all) {
         if (!id_is_alias(row->id))
             enter(row->id)->mask |= (uint32_t)row->mask | IN_IGNORED;
@@ -282,7 +293,7 @@ static uint64_t refresh_all(bool only_new)
 {
     struct array ids = {0};
     uint64_t worked = 0;
-    for (const struct watched *w = NULL; (w = next_watched(w));)
+    for (const struct watched *w = next_watched(NULL); w; w = next_watched(w))
         array_add(&ids, SLICE_OF(w->link.hash));
     EACH (const uint64_t, id, ids) {
         const uint64_t start = host_now();
@@ -316,7 +327,9 @@ err_t watched_add(uint64_t inode, struct watched **watched_out)
 {
     *watched_out = enter(inode);
     start_rounds();
-    return has_task ? refresh(*watched_out, true) : E_NO_MEMORY;
+    if (!has_task)
+        return E_NO_MEMORY;
+    return refresh(*watched_out, true);
 }
 
 void watched_resume(bool has_gap)
@@ -324,8 +337,12 @@ void watched_resume(bool has_gap)
     if (!name_space(false)) /* it has not started yet */
         return;
     copy_masks();
-    for (struct watched *w = NULL; has_gap && (w = next_watched(w));)
+    for (struct watched *w = NULL; has_gap;) {
+        w = next_watched(w);
+        if (!w)
+            break;
         w->has_gap = true;
+    }
     start_rounds();
     if (!has_gap)
         (void)refresh_all(true);

@@ -29,8 +29,12 @@ static err_t edit_ring(struct fs *fs, ring_edit *edit, void *context)
         *next = *fs->ring;
         next->epoch++;
         next->snapshots.epochs++;
-        if ((err = edit(next, context)) == E_AGAIN && (err = ring_publish(fs, next)) && err != E_FULL)
-            err = E_AGAIN;
+        err = edit(next, context);
+        if (err == E_AGAIN) {
+            err = ring_publish(fs, next);
+            if (err && err != E_FULL)
+                err = E_AGAIN;
+        }
     }
     release(next);
     return err == E_AGAIN ? E_IO : err;
@@ -46,7 +50,7 @@ static err_t call_off(struct ring *next, void *epoch)
 
 err_t snapshots_await_cut(struct fs *fs)
 {
-    for (uint32_t pending; (pending = fs->ring->snapshots.pending);) {
+    for (uint32_t pending = fs->ring->snapshots.pending; pending; pending = fs->ring->snapshots.pending) {
         const uint64_t deadline = host_now() + CUT_PATIENCE;
         while (fs->ring->snapshots.pending == pending && host_now() < deadline) {
             host_wait(&fs->snapshots.changed, host_now() + CUT_POLL);
@@ -131,7 +135,9 @@ static err_t try_create(struct fs *fs, struct fs_snapshot *snapshot)
 {
     TRY(snapshots_await_cut(fs));
     TRY(edit_ring(fs, begin, snapshot));
-    const err_t err = close_earlier_epochs(fs, snapshot->epoch) ? edit_ring(fs, finish, snapshot) : E_IO;
+    err_t err = E_IO;
+    if (close_earlier_epochs(fs, snapshot->epoch))
+        err = edit_ring(fs, finish, snapshot);
     if (err)
         (void)edit_ring(fs, call_off, &snapshot->epoch);
     return err;

@@ -33,13 +33,16 @@ static err_t find_in_base(struct view *view, uint32_t base, const struct transfe
     struct inode *inode;
     struct slot slot = {0};
     *before = NULL;
-    err_t err = base ? view_get_in(view, base, e->inode, &inode) : E_GONE;
+    err_t err = E_GONE;
+    if (base)
+        err = view_get_in(view, base, e->inode, &inode);
     if (!(e->flags & TRANSFER_IS_ADDED) && !err)
         *before = inode;
     if (!(e->flags & TRANSFER_IS_ADDED) || err)
         return err == E_GONE && e->flags & TRANSFER_IS_ADDED ? E_OK : err;
     EACH (const struct link, link, inode->links) {
-        if ((err = view_get_in(view, base, link->directory, &slot.directory)) == E_GONE)
+        err = view_get_in(view, base, link->directory, &slot.directory);
+        if (err == E_GONE)
             continue;
         TRY(err);
         TRY(directory_find_link(view, &(struct link){link->id, slot.directory->value->id, link->name_hash}, &slot));
@@ -125,11 +128,13 @@ static err_t entries_step(struct view *view, void *context)
             .inode = ROOT_INODE, .kind = FILE_DIRECTORY, .flags = c->base ? 0 : TRANSFER_IS_ADDED};
         return add_described(view, c, root, "", directory);
     }
-    const err_t err = c->base ? view_get_in(view, c->base, c->inode, &before) : E_OK;
+    err_t err = E_OK;
+    if (c->base)
+        err = view_get_in(view, c->base, c->inode, &before);
     TRY(err == E_GONE ? E_OK : err);
     TRY(directory_shard_at(view, directory->value->id, c->position, &shard, &c->next));
     c->next %= DIRECTORY_END;
-    for (const struct entry *e = NULL; (e = directory_next_entry(shard, e));) {
+    for (const struct entry *e = directory_next_entry(shard, NULL); e; e = directory_next_entry(shard, e)) {
         if (c->has_unreadable || c->rows.bytes + entry_bytes_max > c->rows_bytes_max) {
             c->next = e->hash;
             break;
@@ -203,6 +208,8 @@ static err_t extents_step(struct view *view, void *context)
 
 err_t export_extents(struct fs *fs, struct comparison *c)
 {
-    const err_t err = c->snapshot ? view_run(fs, extents_step, c) : E_INVALID;
+    err_t err = E_INVALID;
+    if (c->snapshot)
+        err = view_run(fs, extents_step, c);
     return err == E_NOT_FOUND ? E_IO : err;
 }

@@ -38,8 +38,12 @@ static struct value *make_catalog(const struct ring *ring)
         const struct entry head = {directory_hash(ROOT_INODE, name), ROOT_INODE, s->epoch, FILE_DIRECTORY,
                                    (uint8_t)name.bytes};
         size_t offset = 0;
-        for (const struct entry *e = NULL; (e = directory_next_entry(&inode, e)) && e->hash < head.hash;)
+        for (const struct entry *e = NULL;;) {
+            e = directory_next_entry(&inode, e);
+            if (!e || e->hash >= head.hash)
+                break;
             offset += sizeof *e + e->name_bytes;
+        }
         array_insert(&entries, offset, name);
         array_insert(&entries, offset, SLICE_OF(head));
         inode.data = array_slice(&entries);
@@ -74,7 +78,9 @@ static err_t read_as_of(struct fs *fs, uint32_t snapshot, uint64_t id, struct va
     if (!chunk)
         *value = value_of_bytes(now->stamp < snapshot ? now->payload : NO_BYTES);
     value_drop(now);
-    const err_t err = chunk ? version_read(fs, chunk, value) : E_OK;
+    err_t err = E_OK;
+    if (chunk)
+        err = version_read(fs, chunk, value);
     return err == E_NOT_FOUND ? E_IO : err;
 }
 
@@ -119,7 +125,7 @@ err_t frozen_read_alias(struct fs *fs, uint64_t alias, struct value **value)
         return frozen_read(fs, file->inode.value->snapshot, value_register(file->inode.value), value);
     if (alias == alias_of(CATALOG, ROOT_INODE))
         return frozen_read(fs, CATALOG, ROOT_INODE, value);
-    for (uint32_t snapshot = 0; (snapshot = next_snapshot(fs->ring, snapshot));) {
+    for (uint32_t snapshot = next_snapshot(fs->ring, 0); snapshot; snapshot = next_snapshot(fs->ring, snapshot)) {
         const uint64_t id = id_of(snapshot, alias);
         const err_t err = frozen_read(fs, snapshot, id, value);
         if (err == E_NO_ENTRY)

@@ -53,8 +53,12 @@ err_t holders_add_around(struct fs *fs, uint64_t inode, uint32_t stamp, uint32_t
             later = version;
     }
     err_t err = E_OK;
-    if (which & LATER)
-        err = later ? add_version(fs, later, holders) : add_value(value_hold(now), holders);
+    if (which & LATER) {
+        if (later)
+            err = add_version(fs, later, holders);
+        else
+            err = add_value(value_hold(now), holders);
+    }
     if (!err && earlier && which & EARLIER)
         err = add_version(fs, earlier, holders);
     value_drop(now);

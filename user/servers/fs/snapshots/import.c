@@ -129,7 +129,8 @@ static err_t add_entries(struct view *view, struct creation *c)
         while (at < c->shard_count && c->shards[at] != slot.shard)
             at++;
         c->shards[at] = slot.shard;
-        c->shard_count += at == c->shard_count;
+        if (at == c->shard_count)
+            c->shard_count++;
     }
     return E_OK;
 }
@@ -223,7 +224,9 @@ static err_t set_inode(struct fs *fs, const struct transfer_entry *e)
     TRY(file_acquire_id(fs, e->inode, &file));
     mutex_lock(&file->mutex);
     const bool resizes = file->inode.fields.header.type == FILE_REGULAR && file->inode.fields.bytes != e->bytes;
-    err_t err = resizes ? file_resize(file, e->bytes, (struct origin){0}) : E_OK;
+    err_t err = E_OK;
+    if (resizes)
+        err = file_resize(file, e->bytes, (struct origin){0});
     if (!err)
         err = file_retry(file, try_set, (void *)e);
     mutex_unlock(&file->mutex);

@@ -44,7 +44,8 @@ static struct series series_of(const struct snapshots *all, enum fs_snapshot_kin
             s.first_irregular = snapshot->epoch;
         s.newest = snapshot->epoch;
         s.count++;
-        s.regular_count += s.is_newest_regular;
+        if (s.is_newest_regular)
+            s.regular_count++;
         s.has_step_back |= period_of(snapshot) < last_period;
         last_period = period_of(snapshot);
     }

@@ -48,7 +48,8 @@ static uint32_t count_scheduled(const struct ring *ring)
 {
     uint32_t count = 0;
     for (uint32_t i = 0; i < ring->snapshots.count; i++)
-        count += ring->snapshots.at[i].kind == FS_SNAPSHOT_HOURLY || ring->snapshots.at[i].kind == FS_SNAPSHOT_DAILY;
+        if (ring->snapshots.at[i].kind == FS_SNAPSHOT_HOURLY || ring->snapshots.at[i].kind == FS_SNAPSHOT_DAILY)
+            count++;
     return count;
 }
 
@@ -85,7 +86,9 @@ static void take_if_due(struct schedule *s, enum fs_snapshot_kind kind, bool has
     if (!has_room && !s->has_reported_skip)
         report(s->fs, name, "and later ones are not taken while /data is nearly full");
     s->has_reported_skip = !has_room;
-    const err_t err = has_room ? snapshot_create(s->fs, name, kind, &epoch) : E_OK;
+    err_t err = E_OK;
+    if (has_room)
+        err = snapshot_create(s->fs, name, kind, &epoch);
     if (err && err != E_EXISTS) {
         report(s->fs, name, explain(err));
         s->retry_at = host_now() + RETRY_DELAY;

@@ -41,7 +41,9 @@ static bool blocks_repair(const struct ring *ring, const struct array *survey)
 
 static bool is_short(const struct ring *ring, const struct array *survey, enum shortage kind)
 {
-    return kind == SHORT_FOR_WRITES ? blocks_writes(ring, survey) : blocks_repair(ring, survey);
+    if (kind == SHORT_FOR_WRITES)
+        return blocks_writes(ring, survey);
+    return blocks_repair(ring, survey);
 }
 
 static bool is_enough(const struct search *s, uint64_t freed_bytes)

@@ -44,9 +44,12 @@ static err_t visit_chunks(struct fs *fs, const struct chunk_header *header, uint
         err = holders_add_at(fs, header->inode, staying, &holders);
     if (!err && !bytes && inode.fields.level)
         err = recall_loans(fs, header->inode);
-    if (!err)
-        err = bytes ? holders_measure_rest(fs, &holders, &inode, bytes)
-                    : holders_delete_rest(fs, &holders, subtrees_of(&inode));
+    if (!err) {
+        if (bytes)
+            err = holders_measure_rest(fs, &holders, &inode, bytes);
+        else
+            err = holders_delete_rest(fs, &holders, subtrees_of(&inode));
+    }
     holders_free(&holders);
     value_drop(value);
     return err;
@@ -63,12 +66,13 @@ static err_t release_listed(struct sweep *s, struct slice listed, bool only_lead
         if (err == E_IO || !chunk_is_version(header) || version_keeper(s->fs->ring, version_of_chunk(header)) ||
             (only_leading && sweep_own_replica(s, row->id) != 1))
             continue;
-        if ((err = visit_chunks(s->fs, header, 0, NULL))) { /* the file may just have changed */
+        err = visit_chunks(s->fs, header, 0, NULL);
+        if (err) { /* the file may just have changed */
             s->incomplete++;
             continue;
         }
-        if (!sweep_own_replica(s, row->id))
-            s->incomplete += sweep_ask(s, RPC_DELETE, row->id, NO_BYTES, NULL) != E_OK;
+        if (!sweep_own_replica(s, row->id) && sweep_ask(s, RPC_DELETE, row->id, NO_BYTES, NULL) != E_OK)
+            s->incomplete++;
         array_add(&chunks, SLICE_OF(header->id));
         array_add(&owners, SLICE_OF(header->inode));
     }
@@ -88,7 +92,8 @@ static bool release_in_drive(struct drive *drive, bool only_leading)
         struct buffer *rows;
         if (!s.store || sweep_ask(&s, RPC_LIST, 0, SLICE_OF(selection), &rows) != E_OK)
             return !s.store;
-        if ((count = rows->bytes / sizeof(struct listed)))
+        count = rows->bytes / sizeof(struct listed);
+        if (count)
             selection.after = ((const struct listed *)rows->data)[count - 1].id;
         if (release_listed(&s, buffer_slice(rows), only_leading) != E_OK)
             count = 0;
@@ -210,7 +215,8 @@ static err_t try_measure(struct fs *fs, uint32_t first, uint64_t *position, stru
         struct fs_snapshot_space space = {version_keeper(fs->ring, version), 0, version_bytes(header)};
         if (err || !space.epoch || header->id > last || staying > version.from)
             continue;
-        if (!(err = visit_chunks(fs, header, staying, &space.bytes)))
+        err = visit_chunks(fs, header, staying, &space.bytes);
+        if (!err)
             add_space(spaces, space);
     }
     array_free(&headers);

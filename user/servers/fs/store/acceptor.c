@@ -136,7 +136,9 @@ static err_t vote(struct store *s, enum rpc_op op, struct stored *r, struct paxo
             return E_CONFLICT;
         return save(s, r, value, op == RPC_ACCEPT ? ROOM_RESERVE : ROOM_ORDINARY);
     case RPC_RESTORE:
-        return r->unreadable && same_ballot ? save(s, r, value, ROOM_RESERVE) : E_OK;
+        if (r->unreadable && same_ballot)
+            return save(s, r, value, ROOM_RESERVE);
+        return E_OK;
     case RPC_MARK:
         return has_reached(r->acceptor, ballot, value) ? E_OK : E_CONFLICT;
     case RPC_PURGE:
@@ -200,14 +202,20 @@ err_t acceptor_serve(struct store *s, const struct envelope *request, struct buf
     bool reader_lacks_value = op == RPC_READ && !acceptor_has(s, id, ballot);
     struct stored r = load(s, id, reader_lacks_value || op == RPC_PREPARE || op == RPC_RESTORE || op == RPC_PEEK);
     err_t err = E_OK;
-    if (s->failed)
+    if (s->failed) {
         err = E_IO;
-    else if (op == RPC_PEEK)
+    } else if (op == RPC_PEEK) {
         returned = r.value;
-    else if (op == RPC_ADOPT)
-        err = in_doubt(s, id) ? adopt(s, &r, ballot, slice_from(body, sizeof ballot)) : E_CONFLICT;
-    else
-        err = in_doubt(s, id) ? E_BUSY : vote(s, op, &r, ballot, slice_from(body, sizeof ballot), &returned);
+    } else if (op == RPC_ADOPT) {
+        if (in_doubt(s, id))
+            err = adopt(s, &r, ballot, slice_from(body, sizeof ballot));
+        else
+            err = E_CONFLICT;
+    } else if (in_doubt(s, id)) {
+        err = E_BUSY;
+    } else {
+        err = vote(s, op, &r, ballot, slice_from(body, sizeof ballot), &returned);
+    }
     *reply = buffer_join(SLICE_OF(r.acceptor), returned);
     buffer_drop(r.record);
     return err;

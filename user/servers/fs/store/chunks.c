@@ -43,7 +43,8 @@ static err_t get(struct store *s, uint64_t id, struct buffer **reply)
         buffer_drop(chunk);
     if (err == E_CORRUPT || (!err && !reply))
         set_bad(s, id, err == E_CORRUPT);
-    s->drive->sweep.progress.corrupt += err == E_CORRUPT;
+    if (err == E_CORRUPT)
+        s->drive->sweep.progress.corrupt++;
     return err;
 }
 

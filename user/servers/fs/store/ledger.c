@@ -90,7 +90,9 @@ static size_t position_of(const struct array *sums, uint32_t user, uint64_t firs
     size_t low = 0, high = sums->bytes / sizeof *all;
     while (low < high) {
         const size_t middle = (low + high) / 2;
-        if (all[middle].charge.user == user ? all[middle].first_replica < first : all[middle].charge.user < user)
+        const bool is_before =
+            all[middle].charge.user == user ? all[middle].first_replica < first : all[middle].charge.user < user;
+        if (is_before)
             low = middle + 1;
         else
             high = middle;

@@ -98,7 +98,9 @@ void mark_task(struct drive *drive)
         drive->replica.unmarked = (struct queue){0};
         if (!replies.first)
             paid_until = larger(paid_until, host_now()) + MARK_COST * drive->fs->drive_count;
-        err_t err = needs_mark(s, marked) ? put_mark(s) : E_OK;
+        err_t err = E_OK;
+        if (needs_mark(s, marked))
+            err = put_mark(s);
         if (!err)
             marked = next;
         for (struct envelope *reply = queue_pop(&replies); reply; reply = queue_pop(&replies)) {

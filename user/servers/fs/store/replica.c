@@ -85,7 +85,9 @@ static void prepare_store(struct replica *r)
     const uint64_t previous = s->id;
     if (host_now() < r->mount_after)
         return;
-    err_t err = s->format ? E_OK : store_mount(s);
+    err_t err = E_OK;
+    if (!s->format)
+        err = store_mount(s);
     if (needs_erasing(s) && drive->replica.erasable_epoch == fs->ring->epoch) {
         host_log_warning(fs, "erasing the data partition; other stores have all its data");
         err = store_erase(s);
@@ -190,8 +192,11 @@ static err_t serve(struct store *s, const struct envelope *request, struct buffe
         store_upgrade(s);
         return E_OK;
     }
-    if (op == RPC_DRAIN)
-        return s->format && request->header.store == s->id ? drain(s, request->header.object) : E_IO;
+    if (op == RPC_DRAIN) {
+        if (!s->format || request->header.store != s->id)
+            return E_IO;
+        return drain(s, request->header.object);
+    }
     if (!ring || request->header.epoch != ring->epoch) {
         *reply = ring ? ring_encode(ring) : NULL;
         return E_STALE_FENCE;
@@ -217,7 +222,9 @@ static err_t serve(struct store *s, const struct envelope *request, struct buffe
         store_change_state(s);
         return E_OK;
     default:
-        return op < RPC_PUT ? acceptor_serve(s, request, reply) : chunks_serve(s, request, reply);
+        if (op < RPC_PUT)
+            return acceptor_serve(s, request, reply);
+        return chunks_serve(s, request, reply);
     }
 }
 
@@ -261,10 +268,10 @@ static void resume_deferred(struct drive *drive)
     struct queue waiting = drive->replica.deferred, ready = {0};
     struct envelope *request;
     drive->replica.deferred = (struct queue){0};
-    while ((request = queue_pop(&waiting)))
+    for (request = queue_pop(&waiting); request; request = queue_pop(&waiting))
         if (!defer(drive, request))
             queue_push(&ready, request);
-    while ((request = queue_pop(&drive->replica.inbox)))
+    for (request = queue_pop(&drive->replica.inbox); request; request = queue_pop(&drive->replica.inbox))
         queue_push(&ready, request);
     drive->replica.inbox = ready;
 }
@@ -311,13 +318,13 @@ static uint32_t serve_batch(struct store *s, struct queue *queue, uint32_t most)
     }
     if (s->urgent)
         store_commit(s);
-    while ((envelope = queue_pop(&unmarked))) {
+    for (envelope = queue_pop(&unmarked); envelope; envelope = queue_pop(&unmarked)) {
         if (s->failed)
             queue_push(&held, envelope);
         else
             mark_then_reply(drive, envelope);
     }
-    while ((envelope = queue_pop(&held))) {
+    for (envelope = queue_pop(&held); envelope; envelope = queue_pop(&held)) {
         if (s->failed)
             rpc_make_reply(envelope, E_IO, NULL);
         rpc_send(fs, envelope);
@@ -392,8 +399,9 @@ void replica_submit(struct fs *fs, struct envelope *request)
         return;
     }
     const bool yields = request->header.err == IN_BACKGROUND;
-    if (yields ? drive->replica.background_count >= BACKGROUND_MAX
-               : drive->replica.inbox.bytes > 2 * inbox_bytes_max()) {
+    const bool is_overloaded =
+        yields ? drive->replica.background_count >= BACKGROUND_MAX : drive->replica.inbox.bytes > 2 * inbox_bytes_max();
+    if (is_overloaded) {
         rpc_make_reply(request, yields ? E_AGAIN : E_IO, NULL);
         rpc_send(fs, request);
         return;

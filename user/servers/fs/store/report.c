@@ -27,7 +27,9 @@ static struct buffer *with_disk_name(const struct store *s, struct report report
 struct buffer *report_stall(const struct store *s, enum report_trailer trailer)
 {
     const struct report report = identify(s);
-    return trailer == TRAILER_DISK ? with_disk_name(s, report) : buffer_join(SLICE_OF(report), NO_BYTES);
+    if (trailer == TRAILER_DISK)
+        return with_disk_name(s, report);
+    return buffer_join(SLICE_OF(report), NO_BYTES);
 }
 
 static void add_activity(const struct store *s, struct report *report)

@@ -34,7 +34,8 @@ static uint64_t repair_bytes(const struct fs *fs, uint64_t used_bytes)
         return used_bytes;
     const struct members *members = &fs->ring->current;
     for (uint32_t i = 0; i < members->count; i++)
-        here += members->at[i].node == fs->node;
+        if (members->at[i].node == fs->node)
+            here++;
     if (!here || members->count == members_replicas(members))
         return 0;
     const uint32_t nodes = members_hosts(members), heirs = (nodes > members_replicas(members) ? nodes : here) - 1;
@@ -114,8 +115,13 @@ static err_t write_slot(struct store *s, struct scratch_transfer *t)
     if (is_new &&
         (s->v2->released_blocks > s->v2->blocks / RELEASED_SHARE || !changes_have_room(s->v2, TRANSFER_BLOCKS)))
         checkpoint(s); /* released and promised blocks count as free, but cannot be lent yet */
-    if (is_new && (!free_slots(s) || !(t->place.slot = slot_lend(s->v2))))
-        return E_FULL;
+    if (is_new) {
+        if (!free_slots(s))
+            return E_FULL;
+        t->place.slot = slot_lend(s->v2);
+        if (!t->place.slot)
+            return E_FULL;
+    }
     t->place.store = s->id;
     t->has_new_slot = is_new;
     s->source = s->drive->scratch.first->next ? t->buffer : NULL;
@@ -223,7 +229,9 @@ static err_t write_anywhere(struct fs *fs, struct scratch_place *place, const vo
     place->store = 0;
     for (uint32_t i = 0; i < fs->drive_count && result; i++) {
         struct drive *drive = &fs->drives[(first + i) % fs->drive_count];
-        const err_t err = free_slots(drive->replica.store) ? transfer(drive, place, NULL, from) : E_FULL;
+        err_t err = E_FULL;
+        if (free_slots(drive->replica.store))
+            err = transfer(drive, place, NULL, from);
         if (err != E_FULL)
             result = err ? E_IO : E_OK;
     }

@@ -44,7 +44,9 @@ void superblock_seal(struct store *s, struct superblock *super, uint32_t version
 
 static err_t write_durably(struct store *s, uint64_t block, struct slice bytes)
 {
-    return medium_write(s, block, bytes) ? E_IO : medium_flush(s);
+    if (medium_write(s, block, bytes))
+        return E_IO;
+    return medium_flush(s);
 }
 
 static err_t create(struct store *s)
@@ -98,7 +100,9 @@ static err_t load(struct store *s, uint8_t *blocks)
         err = format1_load(s, blocks);
     if (err != E_NOT_FOUND)
         return err;
-    return is_newer ? E_NOT_SUPPORTED : format2_load_third(s, blocks);
+    if (is_newer)
+        return E_NOT_SUPPORTED;
+    return format2_load_third(s, blocks);
 }
 
 static err_t open_disk(struct store *s)

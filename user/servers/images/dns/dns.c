@@ -84,7 +84,8 @@ static bool end_work(struct port *port)
     os_mutex_lock(&lock);
     const bool stays = port->waiting < WAITING_MAX;
     port->waiting += stays;
-    port->threads -= !stays;
+    if (!stays)
+        port->threads--;
     os_mutex_unlock(&lock);
     return stays;
 }
@@ -137,8 +138,12 @@ static bool serve_connection(struct port *port, int listener)
     begin_work(port);
     struct dns_exchange x = {.is_tcp = true, .bytes = malloc(UINT16_MAX), .capacity = UINT16_MAX};
     bool is_open = x.bytes && dns_set_timeout(fd, CLIENT_QUIET_MS);
-    while (is_open && (x.length = dns_stream_receive(fd, x.bytes, x.capacity)))
+    while (is_open) {
+        x.length = dns_stream_receive(fd, x.bytes, x.capacity);
+        if (!x.length)
+            break;
         is_open = dns_answer(&x) && dns_stream_send(fd, x.bytes, x.length);
+    }
     free(x.bytes);
     close(fd);
     return true;

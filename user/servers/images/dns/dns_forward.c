@@ -115,7 +115,10 @@ static void ask(struct forward *f, struct attempt *a, uint32_t server, bool is_t
 /* Returns when the query is settled, when no server is left to wait for, or at the deadline. */
 static void await_answer(struct forward *f, int64_t deadline_ms)
 {
-    for (int64_t left; f->waiting && !is_settled(f) && (left = deadline_ms - now_ms()) > 0;) {
+    while (f->waiting && !is_settled(f)) {
+        const int64_t left = deadline_ms - now_ms();
+        if (left <= 0)
+            break;
         struct pollfd sockets[DNS_SERVERS_MAX] = {0};
         for (uint32_t i = 0; i < f->asked; i++)
             sockets[i] = f->attempts[i].socket;

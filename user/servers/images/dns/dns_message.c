@@ -76,8 +76,10 @@ static enum dns_result read_opt(struct dns_message *m)
 {
     uint32_t left = read_u16(m->bytes + ANSWER_COUNT) + read_u16(m->bytes + AUTHORITY_COUNT) +
                     read_u16(m->bytes + ADDITIONAL_COUNT);
-    for (size_t at = m->question_end; left-- && (at = record_fields(m->bytes, at, m->length));
-         at = record_end(m->bytes, at)) {
+    for (size_t at = m->question_end; left--; at = record_end(m->bytes, at)) {
+        at = record_fields(m->bytes, at, m->length);
+        if (!at)
+            break;
         const uint8_t *fields = m->bytes + at;
         if (read_u16(fields) != DNS_OPT)
             continue;

@@ -5,6 +5,7 @@
  * - At the end, the image's own entries replace all that was furnished or mounted, and /tmp. */
 #include "server.h"
 
+#include <base/try.h>
 #include <idl/scratch.h>
 #include <os/startup.h>
 #include <stdlib.h>
@@ -46,13 +47,15 @@ err_t serve_begin_build(struct request *r, const struct images_begin_build_in *i
     if (layer_is_build(l) || l->environment)
         return E_INVALID;
     stored_directory(l, path);
-    err_t err = l->user == OWNER_ADMIN ? E_OK : scratch_nominal(os_startup_handle(STARTUP_NAMES), DEADLINE_NEVER, path);
-    if (err || (err = revert(l, "/etc/passwd")) || (err = revert(l, "/etc/group")))
-        return err;
+    if (l->user != OWNER_ADMIN)
+        TRY(scratch_nominal(os_startup_handle(STARTUP_NAMES), DEADLINE_NEVER, path));
+    TRY(revert(l, "/etc/passwd"));
+    TRY(revert(l, "/etc/group"));
     const size_t bytes = list_furnished(l, NULL);
     if (bytes > FURNISHED_BYTES_MAX)
         return E_INVALID;
-    if (!(l->furnished = calloc(1, bytes)))
+    l->furnished = calloc(1, bytes);
+    if (!l->furnished)
         return E_NO_MEMORY;
     (void)list_furnished(l, l->furnished);
     return E_OK;

@@ -10,6 +10,7 @@
 #include "layer_events.h"
 
 #include <base/format.h>
+#include <base/try.h>
 #include <images/login_root.h>
 #include <stdlib.h>
 #include <string.h>
@@ -56,8 +57,9 @@ static err_t pass_stored(const struct carry *c, uint64_t number, bool moves, uin
 static err_t find_own(struct layer *l, struct entry *directory, const char *name, struct entry **entry_out)
 {
     struct entry *e = entry_known(l, directory, name);
-    const err_t err = e && e->offered ? entry_forget(l, e) : E_OK;
-    return err ? err : entry_child(l, directory, name, entry_out);
+    if (e && e->offered)
+        TRY(entry_forget(l, e));
+    return entry_child(l, directory, name, entry_out);
 }
 
 /* E_EXISTS: something else has the name. */
@@ -66,13 +68,19 @@ static err_t provide_directory(const struct carry *c, struct entry *parent, cons
 {
     struct entry *e;
     err_t err = find_own(c->to, parent, name, &e);
-    if (err == E_NO_ENTRY && !(err = entry_create(c->to, parent, name, FILE_DIRECTORY, model->attributes.mode, &e))) {
-        e->attributes.user = model->attributes.user;
-        e->attributes.group = model->attributes.group;
-        e->hides_ns = model->hides_ns;
-        events_of_entry(c->to, e, IN_CREATE);
-        if (model->xattrs && (err = pass_stored(c, model->xattrs, false, &e->xattrs)))
-            e->xattrs = 0;
+    if (err == E_NO_ENTRY) {
+        err = entry_create(c->to, parent, name, FILE_DIRECTORY, model->attributes.mode, &e);
+        if (!err) {
+            e->attributes.user = model->attributes.user;
+            e->attributes.group = model->attributes.group;
+            e->hides_ns = model->hides_ns;
+            events_of_entry(c->to, e, IN_CREATE);
+            if (model->xattrs) {
+                err = pass_stored(c, model->xattrs, false, &e->xattrs);
+                if (err)
+                    e->xattrs = 0;
+            }
+        }
     }
     if (err)
         return err;
@@ -87,13 +95,15 @@ static err_t provide_aside(const struct carry *c)
     char number[24];
     struct entry *all;
     base_format(number, sizeof number, "%llu", (unsigned long long)c->from->number);
-    const err_t err = provide_directory(c, c->to->root, &IMAGE_SET_ASIDE[1], c->from->root, &all);
-    return err ? err : provide_directory(c, all, number, c->from->root, &c->levels->made[ASIDE]);
+    TRY(provide_directory(c, c->to->root, &IMAGE_SET_ASIDE[1], c->from->root, &all));
+    return provide_directory(c, all, number, c->from->root, &c->levels->made[ASIDE]);
 }
 
 static err_t provide_levels(const struct carry *c, enum destination where, uint32_t depth)
 {
-    err_t err = c->levels->made[where] ? E_OK : provide_aside(c);
+    err_t err = E_OK;
+    if (!c->levels->made[where])
+        err = provide_aside(c);
     for (struct level *at = c->levels + 1; !err && at <= c->levels + depth; at++)
         if (!at->made[where])
             err = provide_directory(c, at[-1].made[where], at->source->name, at->source, &at->made[where]);
@@ -105,20 +115,24 @@ static err_t carry_file(const struct carry *c, enum destination where, const str
     struct file_attributes own, other;
     struct entry *e;
     err_t err = entry_attributes(c->from, source, &own);
-    if (err || (err = provide_levels(c, where, c->depth - 1)))
+    if (!err)
+        err = provide_levels(c, where, c->depth - 1);
+    if (err)
         return err == E_NO_ENTRY ? E_OK : err; /* the stored file was moved, or deleted from outside */
     struct entry *directory = c->levels[c->depth - 1].made[where];
-    if (!(err = find_own(c->to, directory, source->name, &e))) {
+    err = find_own(c->to, directory, source->name, &e);
+    if (!err) {
         if (e->stored && !entry_attributes(c->to, e, &other) && own.inode == other.inode)
             return E_OK;
         if (e->attributes.kind == FILE_DIRECTORY || (e->stored && where == IN_PLACE))
             return E_EXISTS;
         err = events_remove(c->to, e);
     }
-    if ((err && err != E_NO_ENTRY) ||
-        (err = entry_create(c->to, directory, source->name, source->attributes.kind, 0, &e)))
+    if (err && err != E_NO_ENTRY)
         return err;
-    if ((err = pass_stored(c, source->stored, !c->from->badges, &e->stored))) {
+    TRY(entry_create(c->to, directory, source->name, source->attributes.kind, 0, &e));
+    err = pass_stored(c, source->stored, !c->from->badges, &e->stored);
+    if (err) {
         entry_withdraw(c->to, e);
         return err;
     }
@@ -149,13 +163,19 @@ static err_t carry_entry(const struct carry *c, const struct entry *e, uint32_t 
     if (!at->is_new || !e->changed || e->mount_point || e->offered || entry_is_generated(c->from, e))
         return E_OK;
     if (!e->stored) {
-        const err_t err =
-            at->is_kept && e->attributes.kind == FILE_DIRECTORY ? provide_levels(c, IN_PLACE, c->depth) : E_OK;
+        err_t err = E_OK;
+        if (at->is_kept && e->attributes.kind == FILE_DIRECTORY)
+            err = provide_levels(c, IN_PLACE, c->depth);
         return err == E_EXISTS ? E_OK : err;
     }
-    err_t err = at->is_kept ? carry_file(c, IN_PLACE, e) : E_EXISTS;
-    if (err == E_EXISTS && !(err = carry_file(c, ASIDE, e)))
-        *notices |= IMAGE_NOTICE_SET_ASIDE;
+    err_t err = E_EXISTS;
+    if (at->is_kept)
+        err = carry_file(c, IN_PLACE, e);
+    if (err == E_EXISTS) {
+        err = carry_file(c, ASIDE, e);
+        if (!err)
+            *notices |= IMAGE_NOTICE_SET_ASIDE;
+    }
     return err;
 }
 
@@ -167,7 +187,9 @@ err_t layer_carry(struct layer *from, struct layer *to, uint32_t *notices)
         return E_OK;
     for (const struct entry *e = from->root; e && failure != E_NO_MEMORY; e = next_entry(e, &c.depth)) {
         err_t err = enter_level(&c, e);
-        if (err || (err = carry_entry(&c, e, notices)))
+        if (!err)
+            err = carry_entry(&c, e, notices);
+        if (err)
             failure = err;
     }
     free(c.levels);

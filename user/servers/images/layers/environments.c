@@ -13,6 +13,7 @@
 #include <abi/saved.h>
 #include <base/assert.h>
 #include <base/format.h>
+#include <base/try.h>
 #include <images/login_root.h>
 #include <os/startup.h>
 #include <stdlib.h>
@@ -39,9 +40,12 @@ static struct environment *lock_environment(uint32_t user, bool creates)
     struct environment *v = environments;
     while (v && v->user != user)
         v = v->next;
-    if (!v && creates && (v = malloc(sizeof *v))) {
-        *v = (struct environment){.next = environments, .user = user};
-        environments = v;
+    if (!v && creates) {
+        v = malloc(sizeof *v);
+        if (v) {
+            *v = (struct environment){.next = environments, .user = user};
+            environments = v;
+        }
     }
     os_mutex_unlock(&list_mutex);
     if (v)
@@ -60,15 +64,19 @@ static err_t set_marker(uint32_t user, bool is_set)
     char path[sizeof LAYERS_DIRECTORY + 16];
     const handle_t admin = os_startup_handle(STARTUP_NAMES);
     base_format(path, sizeof path, LAYERS_DIRECTORY "/.%u", user);
-    return is_set ? names_symlink(admin, DEADLINE_NEVER, "environment", path)
-                  : names_unlink(admin, DEADLINE_NEVER, false, path);
+    if (is_set)
+        return names_symlink(admin, DEADLINE_NEVER, "environment", path);
+    return names_unlink(admin, DEADLINE_NEVER, false, path);
 }
 
 /* ---- layers that nobody uses ---- */
 
 static void tidy_and_unlock(struct environment *v)
 {
-    for (struct layer **link = &v->layers, *l; (l = *link);) {
+    for (struct layer **link = &v->layers, *l;;) {
+        l = *link;
+        if (!l)
+            break;
         os_mutex_lock(&l->mutex);
         const bool has_ended = !l->badges && (l->is_discarded || (l != v->layers && l->carried == l->sequence));
         if (!l->badges && l->content)
@@ -128,20 +136,22 @@ static err_t prepare(struct layer *l)
     err_t err = entry_child(l, l->root, "run", &e);
     if (err == E_NO_ENTRY)
         err = entry_create(l, l->root, "run", FILE_DIRECTORY, 0755, &e);
-    for (uint32_t count = 0; !err && count < IMAGE_TEMPORARIES_MAX; count++)
-        if (!(err = erofs_next(&l->content->fs, &tmp->data, &position, &found)) &&
-            !(err = entry_child(l, tmp, found.name, &e)))
+    for (uint32_t count = 0; !err && count < IMAGE_TEMPORARIES_MAX; count++) {
+        err = erofs_next(&l->content->fs, &tmp->data, &position, &found);
+        if (!err)
+            err = entry_child(l, tmp, found.name, &e);
+        if (!err)
             e->changed = true;
+    }
     return err == E_NO_ENTRY ? E_OK : err;
 }
 
 static err_t add_layer(struct environment *v, struct content *content, handle_t names)
 {
     struct layer *l;
-    err_t err = layer_create_for(v, content, names, v->user, &l);
-    if (err)
-        return err;
-    if ((err = prepare(l))) {
+    TRY(layer_create_for(v, content, names, v->user, &l));
+    err_t err = prepare(l);
+    if (err) {
         layer_destroy(l);
         return err;
     }
@@ -189,7 +199,9 @@ err_t environment_enter(struct content *content, handle_t names, uint32_t user, 
     } else {
         err = add_layer(v, content, names);
     }
-    if (!err && !(err = open_root(v, root_out)) && notices_out) {
+    if (!err)
+        err = open_root(v, root_out);
+    if (!err && notices_out) {
         *notices_out = v->notices;
         v->notices = 0;
     }

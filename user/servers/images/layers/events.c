@@ -5,6 +5,7 @@
  * - A watched entry counts as changed. So it stays in the layer, and a checkpoint has its path. */
 #include "layer_events.h"
 
+#include <base/try.h>
 #include <os/startup.h>
 #include <string.h>
 
@@ -73,10 +74,10 @@ err_t events_change(const struct layer *l, struct entry *e, uint32_t which, stru
                     const struct file_ids *ids)
 {
     struct file_attributes file = {0};
-    err_t err = ids ? entry_attributes(l, e, &file) : E_OK;
-    if (err || (err = vfs_ids_check_change(ids, &file, &which, &values)))
-        return err;
-    err = entry_change(l, e, which, &values);
+    if (ids)
+        TRY(entry_attributes(l, e, &file));
+    TRY(vfs_ids_check_change(ids, &file, &which, &values));
+    err_t err = entry_change(l, e, which, &values);
     if (!err && !e->stored)
         events_of_entry(l, e, vfs_mask_of_change(which));
     return err;
@@ -126,17 +127,15 @@ err_t events_watch(struct layer *l, struct entry *e, const struct inotify_watch_
 {
     struct handle_info own;
     uint32_t mask = in->mask;
-    err_t err = vfs_watch_check(0, &(struct vfs_node){.kind = e->attributes.kind}, &mask);
-    if (err || (err = os_handle_info(server_endpoint, &own)))
-        return err;
+    TRY(vfs_watch_check(0, &(struct vfs_node){.kind = e->attributes.kind}, &mask));
+    TRY(os_handle_info(server_endpoint, &own));
     if (!l->space) /* reads without a request give no events */
         content_recall(l->content);
     l->space = own.serial << 32 | (SPACE_LAYERS + l->number);
     for (const struct entry *child = e->watched ? NULL : e->first; child; child = child->next)
         (void)key_of(l, child);
     const struct file_key key = key_of(l, e);
-    if ((err = inotify_attach(name_space(), DEADLINE_NEVER, mask, in->wanted, key.space, key.id, in->queue, watch_out)))
-        return err;
+    TRY(inotify_attach(name_space(), DEADLINE_NEVER, mask, in->wanted, key.space, key.id, in->queue, watch_out));
     e->watched |= mask | IN_IGNORED;
     e->changed = true;
     return E_OK;

@@ -4,6 +4,7 @@
 #include <abi/mounts.h>
 #include <base/crc32c.h>
 #include <base/format.h>
+#include <base/try.h>
 #include <idl/net.h>
 #include <images/settings.h>
 #include <os/hosts.h>
@@ -29,7 +30,9 @@ static err_t add_directory(struct layer *l, struct entry *parent, const char *na
         return E_OK;
     if (!err)
         err = entry_remove(l, *out);
-    return err && err != E_NO_ENTRY ? err : entry_create(l, parent, name, FILE_DIRECTORY, mode, out);
+    if (err && err != E_NO_ENTRY)
+        return err;
+    return entry_create(l, parent, name, FILE_DIRECTORY, mode, out);
 }
 
 static err_t add_mount_point(struct layer *l, struct entry *parent, const char *path)
@@ -47,9 +50,9 @@ err_t serve_mount_point(struct request *r, const struct images_mount_point_in *i
 {
     const struct vfs v = layer_vfs(layer_of(r), NULL);
     struct vfs_place p;
-    const err_t err = vfs_find(&v, &(struct vfs_path){.start = VFS_ROOT, .text = in->path}, &p);
-    if (err || p.ending != VFS_ENDS_IN_NAME)
-        return err ? err : E_INVALID;
+    TRY(vfs_find(&v, &(struct vfs_path){.start = VFS_ROOT, .text = in->path}, &p));
+    if (p.ending != VFS_ENDS_IN_NAME)
+        return E_INVALID;
     entry_of(&p.node)->mount_point = in->is_set;
     entry_of(&p.node)->changed = true;
     known_change_name(layer_of(r), entry_of(&p.node));
@@ -105,9 +108,10 @@ static err_t add_text(struct layer *l, struct entry *directory, const char *name
     err_t err = entry_child(l, directory, name, &e);
     if (!err)
         err = entry_remove(l, e);
-    if ((err && err != E_NO_ENTRY) || (err = entry_create(l, directory, name, FILE_REGULAR, 0644, &e)) ||
-        (err = stored_copy_up(l, e, true)))
+    if (err && err != E_NO_ENTRY)
         return err;
+    TRY(entry_create(l, directory, name, FILE_REGULAR, 0644, &e));
+    TRY(stored_copy_up(l, e, true));
     return write_text(l, e, text);
 }
 
@@ -146,9 +150,9 @@ static err_t add_resolver_files(struct layer *l)
     (void)gethostname(name, sizeof name);
     base_format(line, sizeof line, "%s\n", name);
     describe_resolver(resolver);
-    err_t err = add_directory(l, l->root, "etc", 0755, &etc);
-    if (err || (err = add_text(l, etc, "hostname", line)) || (err = add_text(l, etc, "resolv.conf", resolver)))
-        return err;
+    TRY(add_directory(l, l->root, "etc", 0755, &etc));
+    TRY(add_text(l, etc, "hostname", line));
+    TRY(add_text(l, etc, "resolv.conf", resolver));
     l->resolver_crc = crc32c(0, resolver, strlen(resolver));
     return add_text(l, etc, "hosts", "127.0.0.1\tlocalhost\n::1\tlocalhost ip6-localhost ip6-loopback\n");
 }
@@ -170,9 +174,13 @@ static char *make_profile(const struct layer *l)
     const char *path = "";
     char *text = NULL;
     size_t bytes;
-    for (const char *variable = NULL; (variable = image_setting(&settings, IMAGE_VARIABLE, variable));)
+    for (const char *variable = NULL;;) {
+        variable = image_setting(&settings, IMAGE_VARIABLE, variable);
+        if (!variable)
+            break;
         if (strncmp(variable, "PATH=", strlen("PATH=")) == 0)
             path = variable + strlen("PATH=");
+    }
     FILE *to = open_memstream(&text, &bytes);
     if (!to)
         return NULL;
@@ -196,7 +204,10 @@ static err_t add_profile(struct layer *l)
     if (err || folder->attributes.kind != FILE_DIRECTORY)
         return err == E_NO_ENTRY ? E_OK : err;
     char *text = make_profile(l);
-    err = text ? add_text(l, folder, "00-shoal.sh", text) : E_NO_MEMORY;
+    if (text)
+        err = add_text(l, folder, "00-shoal.sh", text);
+    else
+        err = E_NO_MEMORY;
     free(text);
     return err;
 }
@@ -205,16 +216,16 @@ err_t layer_furnish(struct layer *l)
 {
     static const char *const top_level[] = {MOUNT_DATA, MOUNT_DEVICES, MOUNT_SERVICES, MOUNT_OUTSIDE, "/proc", "/sys"};
     struct entry *tmp;
-    err_t err = add_directory(l, l->root, "tmp", 01777, &tmp);
-    if (err)
-        return err;
+    TRY(add_directory(l, l->root, "tmp", 01777, &tmp));
     known_change_name(l, tmp); /* an environment's has names that no change has added */
-    err = add_mount_point(l, tmp, MOUNT_JOBS);
+    err_t err = add_mount_point(l, tmp, MOUNT_JOBS);
     for (size_t i = 0; !err && i < sizeof top_level / sizeof *top_level; i++)
         err = add_mount_point(l, l->root, top_level[i]);
     if (!err && shoal_net_has_mounts())
         err = add_mount_point(l, l->root, NET_DIRECTORY);
     if (!err)
         err = add_resolver_files(l);
-    return err ? err : add_profile(l);
+    if (err)
+        return err;
+    return add_profile(l);
 }

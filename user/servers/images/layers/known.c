@@ -8,10 +8,11 @@
 #include <base/assert.h>
 #include <base/crc32c.h>
 #include <base/levels.h>
+#include <base/try.h>
 #include <shoal/format_level.h>
 #include <string.h>
 
-#define MARKED_NAMES_MAX  32u /* in one directory */
+#define MARKED_NAMES_MAX 32u /* in one directory */
 
 static bool is_of_image(const struct entry *e)
 {
@@ -152,7 +153,9 @@ err_t serve_look_up(struct request *r, const struct images_look_up_in *in, struc
         return err;
     }
     path->mark_count = 0;
-    return err ? err : entry_attributes(l, entry_of(&p.node), &path->attributes);
+    if (err)
+        return err;
+    return entry_attributes(l, entry_of(&p.node), &path->attributes);
 }
 
 /* ---- opening ---- */
@@ -176,7 +179,10 @@ static struct entry *find_moved(struct layer *l, const char *path, uint32_t numb
             continue;
         if (number_of(e) == number)
             return (struct entry *)e;
-        for (const char *slash = path; e->attributes.kind == FILE_DIRECTORY && (slash = strchr(slash + 1, '/'));) {
+        for (const char *slash = path; e->attributes.kind == FILE_DIRECTORY;) {
+            slash = strchr(slash + 1, '/');
+            if (!slash)
+                break;
             struct entry *found = find_at(l, e, slash + 1, number);
             if (found)
                 return found;
@@ -193,12 +199,15 @@ err_t serve_open_known(struct request *r, const struct images_open_known_in *in,
     struct entry *e = find_at(l, l->root, in->path, in->inode);
     if (!e)
         e = find_moved(l, in->path, in->inode);
-    err_t err = e ? E_OK : entry_of_removed(l, in->inode, &e);
-    if (err)
-        return err;
+    if (!e)
+        TRY(entry_of_removed(l, in->inode, &e));
     e->opens++;
     out->file_give = true;
-    err = e->attributes.kind == FILE_REGULAR ? object_create(l, e, OPEN_READ, &out->file) : E_INVALID;
+    err_t err;
+    if (e->attributes.kind == FILE_REGULAR)
+        err = object_create(l, e, OPEN_READ, &out->file);
+    else
+        err = E_INVALID;
     entry_close(e);
     return err;
 }

@@ -4,6 +4,7 @@
 #include <abi/mounts.h>
 #include <base/assert.h>
 #include <base/crc32c.h>
+#include <base/try.h>
 #include <os/syscall.h>
 #include <stdlib.h>
 #include <string.h>
@@ -93,9 +94,12 @@ void entry_close(struct entry *e)
 static struct entry *entry_new(const char *name)
 {
     struct entry *e = calloc(1, sizeof *e);
-    if (e && (e->name = strdup(name))) {
-        __atomic_add_fetch(&all_entries, 1, __ATOMIC_RELAXED);
-        return e;
+    if (e) {
+        e->name = strdup(name);
+        if (e->name) {
+            __atomic_add_fetch(&all_entries, 1, __ATOMIC_RELAXED);
+            return e;
+        }
     }
     free(e);
     return NULL;
@@ -126,9 +130,16 @@ err_t entry_child(struct layer *l, struct entry *directory, const char *name, st
     if (e)
         return e->removed ? E_NO_ENTRY : E_OK;
     err_t err = erofs_lookup(&l->content->fs, &directory->data, name, &inode);
-    if (err || !(e = entry_new(name)))
-        return err ? err : E_NO_MEMORY;
-    if ((err = read_inode(l, inode, e))) {
+    if (err)
+        return err;
+    e = entry_new(name);
+    if (!e) {
+        if (err)
+            return err;
+        return E_NO_MEMORY;
+    }
+    err = read_inode(l, inode, e);
+    if (err) {
         entry_free(e);
         return err;
     }
@@ -141,8 +152,10 @@ err_t entry_child(struct layer *l, struct entry *directory, const char *name, st
 
 static void release_forgotten(struct layer *l)
 {
-    for (struct entry *e; (e = l->forgotten); entry_close(e))
+    for (struct entry *e = l->forgotten; e; e = l->forgotten) {
         l->forgotten = e->next;
+        entry_close(e);
+    }
 }
 
 void layer_trim(struct layer *l)
@@ -291,8 +304,11 @@ static err_t prepare_leaving(const struct entry *e, struct entry **hiding_out)
     *hiding_out = NULL;
     if (!e->parent || e->mount_point)
         return E_BUSY;
-    if ((e->shadows || e->hides_ns) && !(*hiding_out = entry_new(e->name)))
-        return E_NO_MEMORY;
+    if (e->shadows || e->hides_ns) {
+        *hiding_out = entry_new(e->name);
+        if (!*hiding_out)
+            return E_NO_MEMORY;
+    }
     return E_OK;
 }
 
@@ -322,15 +338,17 @@ static err_t require_empty(struct layer *l, const struct entry *directory)
     err_t err = entry_next(l, directory, &position, &hint, &first);
     if (err == E_NO_ENTRY)
         return E_OK;
-    return err ? err : E_NOT_EMPTY;
+    if (err)
+        return err;
+    return E_NOT_EMPTY;
 }
 
 err_t entry_remove(struct layer *l, struct entry *e)
 {
     struct entry *hiding;
-    err_t err = e->attributes.kind == FILE_DIRECTORY ? require_empty(l, e) : E_OK;
-    if (err || (err = prepare_leaving(e, &hiding)))
-        return err;
+    if (e->attributes.kind == FILE_DIRECTORY)
+        TRY(require_empty(l, e));
+    TRY(prepare_leaving(e, &hiding));
     for (struct entry *child = e->first, *next; child; child = next) {
         next = child->next;
         discard(l, child);
@@ -386,8 +404,10 @@ err_t entry_move(struct layer *l, struct entry *e, struct entry *directory, cons
     ASSERT(entry_known(l, directory, name) != e);
     char *new_name = strdup(name);
     err_t err = prepare_leaving(e, &hiding);
+    if (!err && !new_name)
+        err = E_NO_MEMORY;
     if (!err)
-        err = new_name ? entry_child(l, directory, name, &replaced) : E_NO_MEMORY;
+        err = entry_child(l, directory, name, &replaced);
     if (!err)
         err = entry_remove(l, replaced);
     if (err && err != E_NO_ENTRY) {
@@ -425,7 +445,9 @@ err_t entry_restore(struct layer *l, struct entry *directory, const char *name, 
         return E_FULL;
     attach(l, e, directory);
     e->attributes.inode = LAYER_NEW_INODES + __atomic_add_fetch(&created, 1, __ATOMIC_RELAXED);
-    return inode && inode < LAYER_NEW_INODES ? read_inode(l, (uint32_t)inode, e) : E_OK;
+    if (inode && inode < LAYER_NEW_INODES)
+        return read_inode(l, (uint32_t)inode, e);
+    return E_OK;
 }
 
 err_t entry_of_removed(const struct layer *l, uint32_t in_image, struct entry **entry_out)
@@ -444,11 +466,12 @@ err_t entry_of_removed(const struct layer *l, uint32_t in_image, struct entry **
 
 void layer_clear(struct layer *l)
 {
-    for (struct entry *e; (e = l->root->first); discard(l, e)) {
+    for (struct entry *e = l->root->first; e; e = l->root->first) {
         while (e->first)
             e = e->first;
         if (e->stored)
             stored_unlink(l, e->stored);
+        discard(l, e);
     }
 }
 
@@ -484,7 +507,7 @@ void layer_resume(struct layer *l, struct content *content, handle_t names)
     }
     l->content = content;
     renumber(l, l->root);
-    for (struct hash_link *link = NULL; (link = hash_after(&l->entries, link));)
+    for (struct hash_link *link = hash_after(&l->entries, NULL); link; link = hash_after(&l->entries, link))
         renumber(l, entry_of(link));
 }
 
@@ -509,8 +532,14 @@ err_t layer_create_for(struct environment *environment, struct content *content,
     l->root = calloc(1, sizeof *l->root);
     l->known = calloc(1, sizeof *l->known);
     grow_table(l, BUCKETS_FIRST);
-    err_t err = l->root && l->known && l->entries.buckets ? read_inode(l, content->fs.root, l->root) : E_NO_MEMORY;
-    if (err || (err = stored_begin(l)) || (err = layer_furnish(l)))
+    err_t err = E_NO_MEMORY;
+    if (l->root && l->known && l->entries.buckets)
+        err = read_inode(l, content->fs.root, l->root);
+    if (!err)
+        err = stored_begin(l);
+    if (!err)
+        err = layer_furnish(l);
+    if (err)
         layer_destroy(l);
     return err;
 }

@@ -3,6 +3,7 @@
 #include "server.h"
 
 #include <abi/saved.h>
+#include <base/try.h>
 #include <os/capture.h>
 #include <string.h>
 
@@ -58,8 +59,11 @@ static err_t serve_save(struct request *r, const struct capture_save_in *in, str
         return CAPTURE_REFUSE(out, "uses the environment of a login");
     if (layer_is_build(o->layer))
         return CAPTURE_REFUSE(out, "is building an image");
-    if (in->what == SAVED_FILE)
-        return o->entry ? save_file(o, scratch, out) : E_NOT_FOUND;
+    if (in->what == SAVED_FILE) {
+        if (!o->entry)
+            return E_NOT_FOUND;
+        return save_file(o, scratch, out);
+    }
     if (in->what == SAVED_ENTRY)
         return save_entries(o->layer, in->index, scratch, out);
     struct saved_layer *saved = scratch;
@@ -79,9 +83,8 @@ static err_t load_entry(struct layer *l, const struct saved_entry *saved)
         return E_BAD_MESSAGE;
     if (saved->depth && (e->attributes.kind != FILE_DIRECTORY || e->removed || entry_known(l, e, saved->name)))
         return E_BAD_MESSAGE;
-    const err_t err = saved->depth ? entry_restore(l, e, saved->name, saved->attributes.inode, &e) : E_OK;
-    if (err)
-        return err;
+    if (saved->depth)
+        TRY(entry_restore(l, e, saved->name, saved->attributes.inode, &e));
     const uint64_t inode = e->attributes.inode;
     e->attributes = saved->attributes;
     e->attributes.inode = inode;

@@ -12,6 +12,7 @@
 #include <abi/saved.h>
 #include <base/assert.h>
 #include <base/format.h>
+#include <base/try.h>
 #include <string.h>
 
 /* A file in the node's /tmp. */
@@ -91,9 +92,11 @@ static err_t visit_sources(struct layer *l, struct entry *directory, name_visito
     if (err)
         return is_absent(err) ? E_OK : err;
     uint64_t position = 0;
-    for (uint32_t bytes = 1; !err && bytes;)
-        if (!(err = file_readdir(opened, DEADLINE_NEVER, position, &position, answer, sizeof answer, &bytes)))
+    for (uint32_t bytes = 1; !err && bytes;) {
+        err = file_readdir(opened, DEADLINE_NEVER, position, &position, answer, sizeof answer, &bytes);
+        if (!err)
             err = visit_answer(l, directory, answer, bytes, visit);
+    }
     os_handle_close(opened);
     return err;
 }
@@ -106,7 +109,9 @@ static err_t add_entry(struct layer *l, struct entry *directory, const char *nam
 {
     const uint32_t kind = s->attributes.kind;
     uint64_t number = 0;
-    err_t err = kind == FILE_DIRECTORY ? E_OK : stored_begin_import(l, s->path, kind, &number);
+    err_t err = E_OK;
+    if (kind != FILE_DIRECTORY)
+        err = stored_begin_import(l, s->path, kind, &number);
     if (err)
         return err;
     if (fills)
@@ -114,7 +119,9 @@ static err_t add_entry(struct layer *l, struct entry *directory, const char *nam
     struct entry *old = entry_known(l, directory, name);
     if (!err && old && !old->removed)
         err = events_remove(l, old);
-    if (err || (err = entry_create(l, directory, name, kind, 0, entry_out))) {
+    if (!err)
+        err = entry_create(l, directory, name, kind, 0, entry_out);
+    if (err) {
         if (number)
             stored_unlink(l, number);
         return err;
@@ -148,7 +155,10 @@ static err_t copy_tree(struct layer *l, struct entry *top)
             err = visit_sources(l, e, copy_name);
         e->attributes.modified_ns = modified_ns;
         e->attributes.changed_ns = changed_ns;
-    } while (!err && (e = (struct entry *)next_entry(e, &depth)) && (int32_t)depth > 0);
+        if (err)
+            break;
+        e = (struct entry *)next_entry(e, &depth);
+    } while (e && (int32_t)depth > 0);
     if (!err)
         return E_OK;
     while (top->first)
@@ -167,7 +177,11 @@ err_t shared_copy(struct layer *l, struct entry *e, bool empty)
         return E_NO_ENTRY;
     if (empty)
         e->attributes.bytes = 0;
-    const err_t err = e->stored ? stored_import(l, path, &e->attributes, e->stored) : copy_tree(l, e);
+    err_t err;
+    if (e->stored)
+        err = stored_import(l, path, &e->attributes, e->stored);
+    else
+        err = copy_tree(l, e);
     e->offered = err != E_OK;
     return err;
 }
@@ -185,10 +199,8 @@ static bool is_still_valid(const struct layer *l, const struct entry *e, const s
 err_t shared_child(struct layer *l, struct entry *directory, const char *name, struct entry **entry_out)
 {
     struct source s;
-    err_t err = shared_copy(l, directory, false);
-    if (err)
-        return err;
-    err = entry_child(l, directory, name, entry_out);
+    TRY(shared_copy(l, directory, false));
+    err_t err = entry_child(l, directory, name, entry_out);
     const bool may_appear = err == E_NO_ENTRY && shared_is_top(l, directory);
     if (!may_appear && (err || !(*entry_out)->offered))
         return err;
@@ -201,11 +213,12 @@ err_t shared_child(struct layer *l, struct entry *directory, const char *name, s
         follow(*entry_out, &s);
         return E_OK;
     }
-    if (!may_appear && (err = entry_forget(l, *entry_out)))
-        return err;
+    if (!may_appear)
+        TRY(entry_forget(l, *entry_out));
     if (outside)
         return E_NO_ENTRY;
-    if (!(err = add_entry(l, directory, name, &s, false, entry_out)))
+    err = add_entry(l, directory, name, &s, false, entry_out);
+    if (!err)
         (*entry_out)->offered = true;
     return err;
 }
@@ -244,7 +257,10 @@ struct trail {
 static struct trail trace(const struct layer *l, const char *path)
 {
     struct trail t = {.last = entry_known(l, l->root, "tmp")};
-    for (size_t length; t.last && (length = strcspn(path, "/")); path += length + (path[length] == '/')) {
+    for (size_t length; t.last; path += length + (path[length] == '/')) {
+        length = strcspn(path, "/");
+        if (!length)
+            break;
         strlcpy(t.name, path, length < sizeof t.name ? length + 1 : sizeof t.name);
         struct entry *e = entry_known(l, t.last, t.name);
         if (!e || e->removed || e->offered || e->mount_point || (!t.top && !entry_is_uncarried(l, e)))
@@ -289,11 +305,14 @@ static err_t renew(struct layer *l, struct entry *directory, const char *name)
         return E_OK;
     if (e && e->stored && e->attributes.mode == mode && !entry_attributes(l, e, &own) && own.kind == kind)
         s.attributes.mode = own.mode;
-    if ((err = add_entry(l, directory, name, &s, true, &e)))
+    err = add_entry(l, directory, name, &s, true, &e);
+    if (err)
         return is_absent(err) ? E_OK : err;
     e->attributes.mode = mode;
     events_of_entry(l, e, IN_CREATE);
-    return kind == FILE_DIRECTORY ? copy_tree(l, e) : E_OK;
+    if (kind == FILE_DIRECTORY)
+        return copy_tree(l, e);
+    return E_OK;
 }
 
 err_t shared_update(struct layer *l, const char *path, bool copies)
@@ -313,8 +332,11 @@ err_t shared_update(struct layer *l, const char *path, bool copies)
     }
     if (strcmp(t.name, ".") == 0 || strcmp(t.name, "..") == 0)
         return E_INVALID;
-    if (t.name[0])
-        return t.last->attributes.kind == FILE_DIRECTORY ? renew(l, t.last, t.name) : E_OK;
+    if (t.name[0]) {
+        if (t.last->attributes.kind == FILE_DIRECTORY)
+            return renew(l, t.last, t.name);
+        return E_OK;
+    }
     strlcpy(t.name, t.last->name, sizeof t.name); /* the entry is about to be freed */
     return renew(l, t.last->parent, t.name);
 }

@@ -6,6 +6,7 @@
 #include <abi/saved.h>
 #include <base/assert.h>
 #include <base/format.h>
+#include <base/try.h>
 #include <dirent.h>
 #include <fcntl.h>
 #include <idl/file.h>
@@ -55,7 +56,10 @@ static void remove_directory(handle_t names, const char *path, uint32_t depth)
     char inner[STORED_PATH_BYTES];
     int fd = open(path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW);
     DIR *entries = fd < 0 ? NULL : fdopendir(fd);
-    for (const struct dirent *e; entries && (e = readdir(entries));) {
+    while (entries) {
+        const struct dirent *e = readdir(entries);
+        if (!e)
+            break;
         if (e->d_name[0] == '.' || (size_t)base_format(inner, sizeof inner, "%s/%s", path, e->d_name) >= sizeof inner)
             continue;
         if (e->d_type == DT_DIR && depth)
@@ -96,14 +100,17 @@ err_t stored_begin(struct layer *l)
     do {
         l->number = __atomic_add_fetch(&last_number, 1, __ATOMIC_RELAXED);
         stored_directory(l, path);
-    } while ((err = names_mkdir(admin, DEADLINE_NEVER, 0700, path)) == E_EXISTS);
+        err = names_mkdir(admin, DEADLINE_NEVER, 0700, path);
+    } while (err == E_EXISTS);
     if (err)
         l->number = 0;
     else /* an environment must not come under the limits of a task that writes to one of its files */
         err = scratch_area(admin, DEADLINE_NEVER, 0, 0, !l->environment, path);
     if (!err && l->environment)
         err = scratch_lasting(admin, DEADLINE_NEVER, path);
-    return err ? err : names_change(admin, DEADLINE_NEVER, CHANGE_USER, 0, l->user, 0, 0, 0, path);
+    if (err)
+        return err;
+    return names_change(admin, DEADLINE_NEVER, CHANGE_USER, 0, l->user, 0, 0, 0, path);
 }
 
 void stored_end(struct layer *l)
@@ -186,7 +193,9 @@ static err_t copy_xattrs(const struct layer *l, const struct erofs_data *data, h
     char set[XATTR_SET_MAX];
     uint32_t bytes;
     const err_t err = erofs_xattrs(&l->content->fs, data, set, &bytes);
-    return err || !bytes ? err : file_xattr(file, DEADLINE_NEVER, XATTR_ACTION_LOAD, set, bytes, set, sizeof set, NULL);
+    if (err || !bytes)
+        return err;
+    return file_xattr(file, DEADLINE_NEVER, XATTR_ACTION_LOAD, set, bytes, set, sizeof set, NULL);
 }
 
 static err_t make_copy(const struct layer *l, const struct entry *e, bool empty, const char *path)
@@ -196,18 +205,19 @@ static err_t make_copy(const struct layer *l, const struct entry *e, bool empty,
     err_t err;
     switch (e->attributes.kind) {
     case FILE_REGULAR:
-        err = names_open(l->names, DEADLINE_NEVER, OPEN_WRITE | OPEN_CREATE | OPEN_EXCLUSIVE, 0600, path, &file, NULL,
-                         NULL);
-        if (err)
-            return err;
-        err = empty ? E_OK : copy_bytes(l, &e->data, file);
+        TRY(names_open(l->names, DEADLINE_NEVER, OPEN_WRITE | OPEN_CREATE | OPEN_EXCLUSIVE, 0600, path, &file, NULL,
+                       NULL));
+        if (empty)
+            err = E_OK;
+        else
+            err = copy_bytes(l, &e->data, file);
         if (!err)
             err = copy_xattrs(l, &e->data, file);
         os_handle_close(file);
         return err;
     case FILE_SYMLINK:
-        err = entry_readlink(l, e, target);
-        return err ? err : names_symlink(l->names, DEADLINE_NEVER, target, path);
+        TRY(entry_readlink(l, e, target));
+        return names_symlink(l->names, DEADLINE_NEVER, target, path);
     case FILE_PIPE:
         return names_mknod(l->names, DEADLINE_NEVER, FILE_PIPE, 0, path, HANDLE_NONE);
     default:
@@ -225,7 +235,9 @@ err_t stored_copy_up(struct layer *l, struct entry *e, bool empty)
     const uint64_t number = ++l->sequence;
     stored_path(l, number, path);
     err_t err = make_copy(l, e, empty, path);
-    if (err || (err = change_stored(l, path, all, &e->attributes))) {
+    if (!err)
+        err = change_stored(l, path, all, &e->attributes);
+    if (err) {
         stored_unlink(l, number);
         return err;
     }
@@ -266,8 +278,8 @@ err_t stored_begin_import(struct layer *l, const char *source, uint32_t kind, ui
             os_handle_close(file);
         return err;
     case FILE_SYMLINK:
-        err = names_readlink(l->names, DEADLINE_NEVER, source, target);
-        return err ? err : names_symlink(l->names, DEADLINE_NEVER, target, path);
+        TRY(names_readlink(l->names, DEADLINE_NEVER, source, target));
+        return names_symlink(l->names, DEADLINE_NEVER, target, path);
     default: /* a copy of a socket or a pipe would lead nowhere */
         return E_NO_ENTRY;
     }
@@ -292,9 +304,11 @@ static err_t import_bytes(const struct layer *l, const char *source, uint64_t by
     err_t err = open_regular(l, source, OPEN_READ, &from);
     if (err)
         return err;
-    for (uint64_t offset = 0; !err && part && offset < bytes; offset += written)
-        if (!(err = file_read(from, DEADLINE_NEVER, offset, FILE_WRITE_DATA_MAX, buffer, sizeof buffer, &part)))
+    for (uint64_t offset = 0; !err && part && offset < bytes; offset += written) {
+        err = file_read(from, DEADLINE_NEVER, offset, FILE_WRITE_DATA_MAX, buffer, sizeof buffer, &part);
+        if (!err)
             err = file_write(to, DEADLINE_NEVER, offset, buffer, part, &written);
+    }
     os_handle_close(from);
     return err;
 }
@@ -309,9 +323,13 @@ err_t stored_import(const struct layer *l, const char *source, const struct file
     err_t err = open_regular(l, path, OPEN_WRITE | OPEN_TRUNCATE, &file);
     if (err)
         return err;
-    if (a->bytes && (err = import_bytes(l, source, a->bytes, file)))
+    if (a->bytes)
+        err = import_bytes(l, source, a->bytes, file);
+    if (err)
         (void)file_truncate(file, DEADLINE_NEVER, 0); /* a useless part would keep the layer full */
     os_handle_close(file);
     (void)change_stored(l, path, CHANGE_GROUP, a); /* the user may have left that group */
-    return err ? err : change_stored(l, path, CHANGE_MODE | CHANGE_ACCESSED | CHANGE_MODIFIED, a);
+    if (err)
+        return err;
+    return change_stored(l, path, CHANGE_MODE | CHANGE_ACCESSED | CHANGE_MODIFIED, a);
 }

@@ -3,6 +3,7 @@
  * holds them. */
 #include "layer_events.h"
 
+#include <base/try.h>
 #include <vfs/xattr.h>
 
 static uint64_t holder_of(const struct entry *e)
@@ -28,8 +29,8 @@ static err_t apply_to_image(const struct layer *l, const struct entry *e, struct
 {
     char set[XATTR_SET_MAX];
     uint32_t bytes;
-    const err_t err = erofs_xattrs(&l->content->fs, &e->data, set, &bytes);
-    return err ? err : vfs_xattr(call, &(struct vfs_node){.kind = e->attributes.kind}, set, bytes);
+    TRY(erofs_xattrs(&l->content->fs, &e->data, set, &bytes));
+    return vfs_xattr(call, &(struct vfs_node){.kind = e->attributes.kind}, set, bytes);
 }
 
 /* The call's result is the changed set. */
@@ -40,7 +41,9 @@ static err_t store_first_change(struct layer *l, struct entry *e, struct vfs_xat
     if (e->attributes.kind == FILE_REGULAR) {
         const err_t err = stored_copy_up(l, e, false);
         events_label(l, e);
-        return err ? err : forward(l, e->stored, OPEN_NAME_ONLY, call);
+        if (err)
+            return err;
+        return forward(l, e->stored, OPEN_NAME_ONLY, call);
     }
     struct vfs_xattr_call load = {.action = XATTR_ACTION_LOAD,
                                   .argument = call->result,
@@ -64,14 +67,20 @@ static void drop_empty_holder(const struct layer *l, struct entry *e, char *scra
 
 static err_t apply(struct layer *l, struct entry *e, struct vfs_xattr_call *call)
 {
-    err_t err = holder_of(e) ? forward(l, holder_of(e), OPEN_NAME_ONLY, call) : apply_to_image(l, e, call);
+    err_t err;
+    if (holder_of(e))
+        err = forward(l, holder_of(e), OPEN_NAME_ONLY, call);
+    else
+        err = apply_to_image(l, e, call);
     if (err || !vfs_xattr_changes(call->action))
         return err;
     if (!holder_of(e))
         err = store_first_change(l, e, call);
     if (e->xattrs && !e->data.xattr_bytes) /* otherwise it hides those of the image */
         drop_empty_holder(l, e, call->result);
-    return err || e->stored ? err : entry_change(l, e, 0, &e->attributes);
+    if (err || e->stored)
+        return err;
+    return entry_change(l, e, 0, &e->attributes);
 }
 
 err_t xattrs_serve_file(struct request *r, const struct file_xattr_in *in, struct file_xattr_out *out)
@@ -88,7 +97,9 @@ err_t xattrs_read(struct request *r, struct entry *e, const struct directory_xat
                   struct directory_xattr_at_out *out)
 {
     struct vfs_xattr_call call = VFS_XATTR_CALL_OF(in, 0, worker_of(r)->scratch);
-    const err_t err = vfs_xattr_changes(in->action) ? E_INVALID : apply(layer_of(r), e, &call);
+    err_t err = E_INVALID;
+    if (!vfs_xattr_changes(in->action))
+        err = apply(layer_of(r), e, &call);
     *out = (struct directory_xattr_at_out){call.result, call.result_bytes};
     return err;
 }

@@ -28,25 +28,31 @@ static err_t fetch(handle_t scheduler, uint64_t deadline, const struct task_row 
     const uint32_t version = row->version;
     uint32_t bytes = runner.offered.job == job->id && runner.offered.version == version ? runner.offered.bytes : 0;
     memcpy(job->encoded, runner.offered.encoded, bytes);
-    err_t err =
-        bytes ? E_OK
-              : scheduler_version(scheduler, deadline, job->id, version, job->encoded, sizeof job->encoded, &bytes);
+    err_t err = E_OK;
+    if (!bytes)
+        err = scheduler_version(scheduler, deadline, job->id, version, job->encoded, sizeof job->encoded, &bytes);
     if (err == E_BAD_SYSCALL) /* a scheduler of release 0.2 */
         err = scheduler_spec(scheduler, deadline, job->id, job->encoded, sizeof job->encoded, &bytes);
     if (err == E_TOO_LONG) {
         err = spec_fetch((struct spec_link){scheduler, PART_MS, DEADLINE_NEVER}, job->id, version, &job->large, &bytes);
         deadline = os_deadline_ms(PART_MS);
     }
-    if (err || !sched_spec_decode(job->large ? job->large : job->encoded, bytes, &job->spec))
-        return err ? err : E_BAD_MESSAGE;
-    if (job->large && (job->index = calloc(1, sizeof *job->index)))
-        sched_spec_index(&job->spec, job->index);
+    if (err)
+        return err;
+    if (!sched_spec_decode(job->large ? job->large : job->encoded, bytes, &job->spec))
+        return E_BAD_MESSAGE;
+    if (job->large) {
+        job->index = calloc(1, sizeof *job->index);
+        if (job->index)
+            sched_spec_index(&job->spec, job->index);
+    }
     job->spec.version = version;
     if (sched_item_next(&job->spec, SCHED_FILE, NULL))
         snprintf(job->directory, sizeof job->directory, version ? STAGING_ROOT "/%llu-%u" : STAGING_ROOT "/%llu",
                  (unsigned long long)job->id, version);
     job->rank_memory_bytes = sched_rank_value(&job->spec, JOB_RANK_MEMORY, row->rank);
-    job->spec.memory_bytes = job->rank_memory_bytes ? job->rank_memory_bytes : job->spec.memory_bytes;
+    if (job->rank_memory_bytes)
+        job->spec.memory_bytes = job->rank_memory_bytes;
     const size_t used = strlen(job->directory);
     if (used && job->rank_memory_bytes)
         snprintf(job->directory + used, sizeof job->directory - used, "-r%u", row->rank);
@@ -98,11 +104,15 @@ static bool remove_inputs(struct local_job *job)
 uint64_t jobs_expire(void)
 {
     uint64_t now = now_ns(), next = DEADLINE_NEVER;
-    for (struct local_job **link = &jobs, *job; (job = *link);) {
+    for (struct local_job **link = &jobs, *job;;) {
+        job = *link;
+        if (!job)
+            break;
         if (!job->users && job->expires <= now && !remove_inputs(job))
             job->expires = os_deadline_ms(RETRY_MS);
         if (job->users || job->expires > now) {
-            next = !job->users && job->expires < next ? job->expires : next;
+            if (!job->users && job->expires < next)
+                next = job->expires;
             link = &job->next;
             continue;
         }
@@ -123,7 +133,11 @@ static int fetch_input(const char *input, const char *path, uid_t owner)
         return errno;
     if (file_memory(shoal_fd_handle(fd), DEADLINE_NEVER, 0, 0, 0, &memory, NULL, NULL) == E_OK)
         os_handle_close(memory);
-    int error = fchown(fd, owner, 0) != 0 ? errno : store_get_input(input, fd);
+    int error;
+    if (fchown(fd, owner, 0) != 0)
+        error = errno;
+    else
+        error = store_get_input(input, fd);
     close(fd);
     return error;
 }
@@ -151,7 +165,9 @@ int job_stage(struct local_job *job)
         return 0;
     os_mutex_lock(&job->staging);
     const handle_t names = node_names();
-    int error = job->staged_in == names ? 0 : fetch_inputs(job);
+    int error = 0;
+    if (job->staged_in != names)
+        error = fetch_inputs(job);
     job->staged_in = error ? HANDLE_NONE : names;
     if (error)
         (void)store_remove_users_tree(job->directory);

@@ -50,7 +50,8 @@ static uint32_t ends_to_report(void)
     uint32_t count = 0;
     ASSERT_LOCKED();
     for (const struct task *task = runner.tasks; task && count < NEWS_MAX; task = task->next)
-        count += task->phase == PHASE_DONE && has_news(task);
+        if (task->phase == PHASE_DONE && has_news(task))
+            count++;
     return count > ENDS_PER_COMMIT ? count - count % ENDS_PER_COMMIT : count;
 }
 
@@ -71,7 +72,8 @@ static uint32_t collect_news(struct task_news news[NEWS_MAX])
         task->changes_sent = task->changes_acknowledged;
         if (!has_news(task) || count == NEWS_MAX || (task->phase == PHASE_DONE && !ends))
             continue;
-        ends -= task->phase == PHASE_DONE;
+        if (task->phase == PHASE_DONE)
+            ends--;
         task->sent = task->phase;
         task->changes_sent = task->changes;
         const struct task_report report = {.job = task->row.job,
@@ -89,7 +91,10 @@ static uint32_t collect_news(struct task_news news[NEWS_MAX])
 static void acknowledge_reports(void)
 {
     os_mutex_lock(&runner.lock);
-    for (struct task **link = &runner.tasks, *task; (task = *link);) {
+    for (struct task **link = &runner.tasks, *task;;) {
+        task = *link;
+        if (!task)
+            break;
         task->acknowledged = task->sent;
         task->changes_acknowledged = task->changes_sent;
         if (task->acknowledged != PHASE_DONE) {
@@ -137,7 +142,9 @@ static err_t add_task(struct task **end, const struct task_row *row, struct arri
 {
     static uint64_t last_badge;
     struct task *task = calloc(1, sizeof *task);
-    err_t err = task ? job_acquire(scheduler, os_deadline_ms(SYNC_MS), row, &task->job) : E_NO_MEMORY;
+    err_t err = E_NO_MEMORY;
+    if (task)
+        err = job_acquire(scheduler, os_deadline_ms(SYNC_MS), row, &task->job);
     if (err) {
         free(task);
         return err;
@@ -147,7 +154,8 @@ static err_t add_task(struct task **end, const struct task_row *row, struct arri
     task->cutoff_s = sched_cutoff_s(&task->job->spec);
     task->is_to_freeze = row->flags & TASK_FROZEN;
     task->limit_version = row->version;
-    if ((err = adopt_time_limit(task, row))) {
+    err = adopt_time_limit(task, row);
+    if (err) {
         job_release(task->job);
         free(task);
         return err;
@@ -191,7 +199,7 @@ static err_t accept_allocation(const struct task_row *row, bool is_new_scheduler
 /* The scheduler ignores reports about such a task until it has arrived. */
 static void accept_arrivals(void)
 {
-    for (struct arrival *arrival; (arrival = arrival_take());) {
+    for (struct arrival *arrival = arrival_take(); arrival; arrival = arrival_take()) {
         struct task **end = &runner.tasks;
         while (*end)
             end = &(*end)->next;
@@ -261,9 +269,11 @@ static void terminate(struct task *task)
     const uint32_t number = spec->stop_signal && !task_only_holds(task) ? spec->stop_signal : SIGTERM;
     const handle_t control = task->process.control;
     uint32_t running;
-    const err_t err = number == SIGTERM || spec->mpi
-                          ? control_terminate(control, DEADLINE_NEVER, number, &running)
-                          : control_signal_tree(control, DEADLINE_NEVER, number, true, false);
+    err_t err;
+    if (number == SIGTERM || spec->mpi)
+        err = control_terminate(control, DEADLINE_NEVER, number, &running);
+    else
+        err = control_signal_tree(control, DEADLINE_NEVER, number, true, false);
     task->owes_stop_signal = err == E_AGAIN;
     if (err && err != E_AGAIN) /* its process server was restarted */
         (void)control_signal(control, DEADLINE_NEVER, number);
@@ -310,7 +320,8 @@ static uint64_t review_tasks(uint64_t *report_at_out)
             next = smaller(next, task->start_news_at);
         else if (has_news(task))
             oldest = smaller(oldest, task->changed_at);
-        newest = task->changed_at > newest ? task->changed_at : newest;
+        if (task->changed_at > newest)
+            newest = task->changed_at;
         all_done &= task->phase == PHASE_DONE;
         starting |= task->phase <= PHASE_STARTING;
         if (task->phase == PHASE_RUNNING && (!keeper_ensure(task) || !task_follow_freeze(task, now)))

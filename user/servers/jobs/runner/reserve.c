@@ -15,7 +15,8 @@ static err_t process_service(handle_t *service_out)
     if (!known || os_handle_dup(known, RIGHT_CALL, service_out)) {
         os_handle_close(known);
         known = HANDLE_NONE;
-        if (!(err = os_spawn_service(os_deadline_ms(CONNECT_MS), &known)))
+        err = os_spawn_service(os_deadline_ms(CONNECT_MS), &known);
+        if (!err)
             err = os_handle_dup(known, RIGHT_CALL, service_out);
     }
     os_mutex_unlock(&lock);

@@ -153,7 +153,8 @@ uint32_t runner_shut_down(bool *is_patient_out)
     runner.leaving = true;
     *is_patient_out = now_ns() < interruption_time();
     for (const struct task *task = runner.tasks; task; task = task->next) {
-        remaining += (!task->interrupted || task->phase != PHASE_DONE) && !is_only_offered(task);
+        if ((!task->interrupted || task->phase != PHASE_DONE) && !is_only_offered(task))
+            remaining++;
         *is_patient_out |= task->keeping.is_saving;
     }
     os_mutex_unlock(&runner.lock);

@@ -89,8 +89,12 @@ static struct spawn_end execute(struct task *task, const char *item)
     if (spec->movable && !movable_start(task, item, &end))
         return end;
     err_t err = E_OK;
-    if (!spec->movable)
-        err = scratch_make(task) ? E_FULL : task_launch(task, item);
+    if (!spec->movable) {
+        if (scratch_make(task))
+            err = E_FULL;
+        else
+            err = task_launch(task, item);
+    }
     if (err)
         return (struct spawn_end){.cause = TASK_NOT_STARTED, .code = err};
     task->item = item;
@@ -104,7 +108,7 @@ static struct spawn_end execute(struct task *task, const char *item)
     steps_watch(&steps, task);
     if (sched_spec_health(spec))
         health_watch(task, item);
-    while ((err = measure_until_end(task, &end)) == E_FULL)
+    for (err = measure_until_end(task, &end); err == E_FULL; err = measure_until_end(task, &end))
         pause_ms(RETRY_MS);
     await_descendants(task);
     if (spec->movable)
@@ -199,11 +203,12 @@ static struct task *await_task(void)
 static void worker_thread(void)
 {
     os_mutex_lock(&runner.lock);
-    for (struct task *task; (task = await_task()); available++) {
+    for (struct task *task = await_task(); task; task = await_task()) {
         task->phase = PHASE_STARTING;
         os_mutex_unlock(&runner.lock);
         run(task);
         os_mutex_lock(&runner.lock);
+        available++;
     }
     ASSERT(available);
     available--;

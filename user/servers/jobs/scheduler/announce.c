@@ -31,7 +31,9 @@ static err_t keep(struct listener *listener, struct request *r, bool counts)
 
 err_t listener_add(struct request *r)
 {
-    return listener_of(r) ? keep(listener_of(r), r, false) : E_INVALID;
+    if (!listener_of(r))
+        return E_INVALID;
+    return keep(listener_of(r), r, false);
 }
 
 err_t handle_announcement(struct request *r, const struct scheduler_announcement_in *in,
@@ -43,7 +45,9 @@ err_t handle_announcement(struct request *r, const struct scheduler_announcement
     if (!listener)
         return E_INVALID;
     *out = announcement_of(listener);
-    return out->next == in->seen ? keep(listener, r, true) : E_OK;
+    if (out->next == in->seen)
+        return keep(listener, r, true);
+    return E_OK;
 }
 
 static void announce(struct listener *listener)

@@ -67,7 +67,9 @@ static struct {
 static void remove_job(struct removal *removal, bool owns_batch)
 {
     char refusal[JOB_TEXT_MAX + 1] = "";
-    int error = removal->known ? 0 : history_find(removal->job.row.id, &removal->job);
+    int error = 0;
+    if (!removal->known)
+        error = history_find(removal->job.row.id, &removal->job);
     err_t err = E_OK;
     if (error == ENOENT)
         err = E_NOT_FOUND;

@@ -64,7 +64,8 @@ err_t handle_running_nodes(struct request *r, const struct scheduler_running_nod
         if (job->id == in->after || !job->allocated)
             continue;
         rows.nodes[count] = (struct job_nodes_row){job->id, sched_running_nodes(sched, job)};
-        count += !node_set_fits_mask(&rows.nodes[count].nodes);
+        if (!node_set_fits_mask(&rows.nodes[count].nodes))
+            count++;
     }
     ANSWER_ROWS(out, rows.nodes, count);
     return E_OK;

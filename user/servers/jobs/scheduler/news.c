@@ -115,7 +115,11 @@ void news_end_change(void)
     waiting_count = 0;
     for (const struct report *report = reports; report; report = report->next)
         apply(&report->in);
-    const err_t err = reports ? commit_reports() : change_end();
+    err_t err;
+    if (reports)
+        err = commit_reports();
+    else
+        err = change_end();
     for (struct report *next; reports; reports = next) {
         struct scheduler_news_out out = {0};
         next = reports->next;

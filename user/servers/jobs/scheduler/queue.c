@@ -1,6 +1,8 @@
 /* The operations of abi/idl/scheduler.msg that act on the queue and its policy. */
 #include "scheduler.h"
 
+#include <base/try.h>
+
 static char refusal[JOB_TEXT_MAX + 1];
 
 static bool is_admin(const struct request *r)
@@ -23,9 +25,9 @@ err_t handle_set_ranks(struct request *r, const struct scheduler_set_ranks_in *i
 {
     uint64_t values[JOB_RANK_SETTINGS];
     struct sched_job *job;
-    const err_t err = in->values_length >= sizeof values ? job_to_change(r, in->job, &job) : E_BAD_MESSAGE;
-    if (err)
-        return err;
+    if (in->values_length < sizeof values)
+        return E_BAD_MESSAGE;
+    TRY(job_to_change(r, in->job, &job));
     tables_read_members();
     sched_set_ranks(sched, job, in->ranks, in->which, memcpy(values, in->values, sizeof values), is_admin(r), refusal);
     ANSWER_REFUSAL(out, refusal);
@@ -37,9 +39,9 @@ err_t handle_stop_ranks(struct request *r, const struct scheduler_stop_ranks_in 
 {
     struct sched_job *job;
     uint32_t rank;
-    const err_t err = in->ranks_length % sizeof rank ? E_BAD_MESSAGE : job_to_change(r, in->job, &job);
-    if (err)
-        return err;
+    if (in->ranks_length % sizeof rank)
+        return E_BAD_MESSAGE;
+    TRY(job_to_change(r, in->job, &job));
     refusal[0] = 0;
     for (size_t at = 0; at < in->ranks_length && !refusal[0] && !sched->error; at += sizeof rank) {
         memcpy(&rank, (const uint8_t *)in->ranks + at, sizeof rank);
@@ -89,9 +91,9 @@ err_t handle_set_partition(struct request *r, const struct scheduler_set_partiti
                            struct scheduler_set_partition_out *out)
 {
     struct job_partition_row row;
-    const err_t err = in->row_length == sizeof row ? begin_as_admin(r) : E_BAD_MESSAGE;
-    if (err)
-        return err;
+    if (in->row_length != sizeof row)
+        return E_BAD_MESSAGE;
+    TRY(begin_as_admin(r));
     sched_set_partition(sched, memcpy(&row, in->row, sizeof row), in->removes, refusal);
     ANSWER_REFUSAL(out, refusal);
     return change_end();
@@ -130,9 +132,9 @@ err_t handle_set_partition_plan(struct request *r, const struct scheduler_set_pa
                                 struct scheduler_set_partition_plan_out *out)
 {
     static struct job_partition_plan row;
-    const err_t err = in->row_length == sizeof row ? begin_as_admin(r) : E_BAD_MESSAGE;
-    if (err)
-        return err;
+    if (in->row_length != sizeof row)
+        return E_BAD_MESSAGE;
+    TRY(begin_as_admin(r));
     sched_set_partition_plan(sched, memcpy(&row, in->row, sizeof row), in->removes, refusal);
     ANSWER_REFUSAL(out, refusal);
     return change_end();
@@ -144,9 +146,9 @@ err_t handle_set_partition_groups(struct request *r, const struct scheduler_set_
     static struct job_partition_plan row;
     struct job_partition_groups groups;
     const bool is_whole = in->row_length == sizeof row && in->groups_length == sizeof groups;
-    const err_t err = is_whole ? begin_as_admin(r) : E_BAD_MESSAGE;
-    if (err)
-        return err;
+    if (!is_whole)
+        return E_BAD_MESSAGE;
+    TRY(begin_as_admin(r));
     sched_set_partition_groups(sched, memcpy(&row, in->row, sizeof row), memcpy(&groups, in->groups, sizeof groups),
                                refusal);
     ANSWER_REFUSAL(out, refusal);
@@ -184,9 +186,9 @@ err_t handle_set_window(struct request *r, const struct scheduler_set_window_in 
                         struct scheduler_set_window_out *out)
 {
     static struct job_window_row row;
-    const err_t err = in->row_length == sizeof row ? begin_as_admin(r) : E_BAD_MESSAGE;
-    if (err)
-        return err;
+    if (in->row_length != sizeof row)
+        return E_BAD_MESSAGE;
+    TRY(begin_as_admin(r));
     sched_set_window(sched, memcpy(&row, in->row, sizeof row), in->removes, refusal);
     ANSWER_REFUSAL(out, refusal);
     return change_end();
@@ -205,9 +207,9 @@ err_t handle_set_limits(struct request *r, const struct scheduler_set_limits_in 
                         struct scheduler_set_limits_out *out)
 {
     uint64_t limits[JOB_LIMITS];
-    const err_t err = in->limits_length == sizeof limits ? begin_as_admin(r) : E_BAD_MESSAGE;
-    if (err)
-        return err;
+    if (in->limits_length != sizeof limits)
+        return E_BAD_MESSAGE;
+    TRY(begin_as_admin(r));
     sched_set_limits(sched, in->owner, in->which, memcpy(limits, in->limits, sizeof limits), refusal);
     ANSWER_REFUSAL(out, refusal);
     return change_end();

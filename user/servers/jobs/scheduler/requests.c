@@ -1,6 +1,7 @@
 /* The operations of abi/idl/scheduler.msg. */
 #include "scheduler.h"
 
+#include <base/try.h>
 #include <os/account.h>
 #include <os/account_groups.h>
 #include <os/capture.h>
@@ -32,13 +33,11 @@ static err_t handle_submit(struct request *r, const struct scheduler_submit_in *
 {
     char prefix[CLUSTER_PREFIX_MAX + 1];
     struct sched_spec spec;
-    err_t err = spec_receive(r, in->spec, in->spec_length, &spec);
-    if (err)
-        return err;
+    TRY(spec_receive(r, in->spec, in->spec_length, &spec));
     spec.prefix = prefix;
-    err = cluster_permissions_of(job_server.cluster, DEADLINE_NEVER, in->authority, &spec.classes, prefix);
-    if (err || !(spec.classes & CLUSTER_MAY_JOBS))
-        return err ? err : E_NO_RIGHT;
+    TRY(cluster_permissions_of(job_server.cluster, DEADLINE_NEVER, in->authority, &spec.classes, prefix));
+    if (!(spec.classes & CLUSTER_MAY_JOBS))
+        return E_NO_RIGHT;
     if (account_is_removed(spec.classes)) {
         ANSWER_REFUSAL(out, "your account has been removed");
         return E_OK;
@@ -49,7 +48,7 @@ static err_t handle_submit(struct request *r, const struct scheduler_submit_in *
     tables_read_members();
     out->job = sched_submit(sched, &spec, refusal);
     ANSWER_REFUSAL(out, refusal);
-    err = change_end();
+    err_t err = change_end();
     return sched_find(sched, out->job) ? E_OK : err;
 }
 
@@ -174,14 +173,18 @@ static err_t handle_wait(struct request *r, const struct scheduler_wait_in *in, 
         return listener_add(r);
     if (!job)
         return E_NOT_FOUND;
-    return job->finished ? E_OK : waiter_add(r, job->id);
+    if (job->finished)
+        return E_OK;
+    return waiter_add(r, job->id);
 }
 
 err_t job_to_change(const struct request *r, uint64_t id, struct sched_job **job_out)
 {
     *job_out = sched_find(sched, id);
-    if (!*job_out || !may_change((uint32_t)r->badge, (*job_out)->spec.classes))
-        return *job_out ? E_NO_RIGHT : E_NOT_FOUND;
+    if (!*job_out)
+        return E_NOT_FOUND;
+    if (!may_change((uint32_t)r->badge, (*job_out)->spec.classes))
+        return E_NO_RIGHT;
     if (!reply_may_reach(r->reply, REACH_STATE, 0))
         return E_INTERRUPTED;
     change_begin();
@@ -228,9 +231,14 @@ static err_t handle_retry(struct request *r, const struct scheduler_retry_in *in
     struct sched_job *job;
     if (account_is_removed((uint32_t)r->badge))
         return E_NO_RIGHT;
-    err_t err = in->ranks_length == JOB_RETRY_RANKS / 8 ? job_to_change(r, in->job, &job) : E_BAD_MESSAGE;
-    if (err)
-        return err == E_NOT_FOUND ? history_retry_later(r, in) : err;
+    err_t err = E_BAD_MESSAGE;
+    if (in->ranks_length == JOB_RETRY_RANKS / 8)
+        err = job_to_change(r, in->job, &job);
+    if (err) {
+        if (err != E_NOT_FOUND)
+            return err;
+        return history_retry_later(r, in);
+    }
     out->queued = sched_retry(sched, job, in->first, in->ranks, refusal);
     ANSWER_REFUSAL(out, refusal);
     return change_end();
@@ -249,12 +257,10 @@ static err_t handle_update(struct request *r, const struct scheduler_update_in *
 {
     struct sched_job *job = sched_find(sched, in->job);
     struct sched_spec spec;
-    err_t err = spec_receive(r, in->spec, in->spec_length, &spec);
-    if (err)
-        return err;
-    err = job && !has_permissions_of(in->authority, &job->spec) ? E_NO_RIGHT : job_to_change(r, in->job, &job);
-    if (err)
-        return err;
+    TRY(spec_receive(r, in->spec, in->spec_length, &spec));
+    if (job && !has_permissions_of(in->authority, &job->spec))
+        return E_NO_RIGHT;
+    TRY(job_to_change(r, in->job, &job));
     tables_read_members();
     if (job->version == in->version && job->spec.restart != JOB_RESTART_ALWAYS)
         sched_amend(sched, job, &spec, cluster_user((uint32_t)r->badge) == OWNER_ADMIN, refusal);
@@ -270,7 +276,9 @@ static err_t handle_remove(struct request *r, const struct scheduler_remove_in *
 {
     struct sched_job *job;
     struct job_summary summary;
-    err_t err = history_can_remove() ? job_to_change(r, in->job, &job) : E_AGAIN;
+    err_t err = E_AGAIN;
+    if (history_can_remove())
+        err = job_to_change(r, in->job, &job);
     if (err == E_NOT_FOUND) {
         change_begin();
         sweep_request(); /* of its inputs */
@@ -285,14 +293,16 @@ static err_t handle_remove(struct request *r, const struct scheduler_remove_in *
     }
     sched_summarize(sched, job, &summary);
     sched_remove(sched, job);
-    err = change_end();
-    return err ? err : history_remove_later(r, in->job, &summary);
+    TRY(change_end());
+    return history_remove_later(r, in->job, &summary);
 }
 
 static err_t handle_evict(struct request *r, const struct scheduler_evict_in *in, struct scheduler_evict_out *out)
 {
-    if (!(r->badge & CLUSTER_MAY_ADMIN) || !node_number_is_valid(in->node))
-        return r->badge & CLUSTER_MAY_ADMIN ? E_INVALID : E_NO_RIGHT;
+    if (!(r->badge & CLUSTER_MAY_ADMIN))
+        return E_NO_RIGHT;
+    if (!node_number_is_valid(in->node))
+        return E_INVALID;
     change_begin();
     sched_evict(sched, in->node);
     return change_end();
@@ -302,9 +312,10 @@ static err_t handle_fits(struct request *r, const struct scheduler_fits_in *in, 
 {
     const struct sched_job *job = sched_find(sched, in->job);
     struct sched_spec spec;
-    const err_t err = in->job ? E_OK : spec_receive(r, in->spec, in->spec_length, &spec);
-    if (err || (in->job && !job))
-        return err ? err : E_NOT_FOUND;
+    if (!in->job)
+        TRY(spec_receive(r, in->spec, in->spec_length, &spec));
+    if (in->job && !job)
+        return E_NOT_FOUND;
     tables_read_members();
     refusal[0] = 0;
     spec.classes = (uint32_t)r->badge;
@@ -333,9 +344,13 @@ static err_t handle_explain(struct request *r, const struct scheduler_explain_in
 static uint32_t collect_nodes(uint32_t after, uint32_t highest)
 {
     uint32_t count = 0, node = after;
-    while (count < ROWS_OF(struct job_node_row) && (node = node_set_next(&sched->known, node)) && node <= highest)
+    while (count < ROWS_OF(struct job_node_row)) {
+        node = node_set_next(&sched->known, node);
+        if (!node || node > highest)
+            break;
         if (sched_is_member(sched, node))
             rows.nodes[count++] = sched->nodes[node - 1].row;
+    }
     return count;
 }
 

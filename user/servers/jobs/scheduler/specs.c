@@ -4,6 +4,7 @@
  * it, so a lost client or scheduler leaves nothing in the tables. One user can take half of the staging capacity. What
  * a client has abandoned goes when another upload begins. */
 #include <base/assert.h>
+#include <base/try.h>
 
 #include "scheduler.h"
 
@@ -43,7 +44,8 @@ static err_t begin_upload(uint32_t user, uint64_t token, uint32_t total)
         }
         all_bytes += u->total;
         own_bytes += u->user == user ? u->total : 0;
-        own_count += u->user == user;
+        if (u->user == user)
+            own_count++;
     }
     if (!unused || own_count > UPLOADS_MAX / 2 || own_bytes > USER_BYTES || all_bytes > 2 * USER_BYTES)
         return E_AGAIN;
@@ -56,9 +58,8 @@ err_t handle_stage(struct request *r, const struct scheduler_stage_in *in, struc
     const uint32_t user = cluster_user((uint32_t)r->badge);
     if (in->total > SCHED_LARGE_SPEC_MAX || !in->part_length || (uint64_t)in->offset + in->part_length > in->total)
         return E_INVALID;
-    const err_t err = in->offset ? E_OK : begin_upload(user, in->token, in->total);
-    if (err)
-        return err;
+    if (!in->offset)
+        TRY(begin_upload(user, in->token, in->total));
     struct upload *u = find_upload(user, in->token);
     if (!u || u->total != in->total || u->received != in->offset)
         return E_AGAIN;
@@ -131,8 +132,10 @@ static const struct sched_version *find_version(uint64_t id, uint32_t number)
 
 static err_t copy_small(const struct request *r, const struct sched_version *version, uint32_t *bytes_out)
 {
-    if (!version || version->large)
-        return version ? E_TOO_LONG : E_NOT_FOUND;
+    if (!version)
+        return E_NOT_FOUND;
+    if (version->large)
+        return E_TOO_LONG;
     *bytes_out = copy_visible(r, version, 0, version->bytes);
     return E_OK;
 }

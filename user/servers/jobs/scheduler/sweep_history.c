@@ -75,7 +75,10 @@ static void remove_noted(struct expiry *e, bool are_inputs)
         return;
     yield_to_submissions();
     exclude_writer(true);
-    e->error = are_inputs ? history_remove_inputs(e->names, e->count) : history_remove(e->jobs, e->count);
+    if (are_inputs)
+        e->error = history_remove_inputs(e->names, e->count);
+    else
+        e->error = history_remove(e->jobs, e->count);
     exclude_writer(false);
     e->query.is_done = e->error != 0;
     e->count = 0;
@@ -118,7 +121,8 @@ int expiry_remove_jobs(void)
         error = history_search(&e->query, note_job, e);
         remove_noted(e, false);
     }
-    error = e->error ? e->error : error;
+    if (e->error)
+        error = e->error;
     free(e);
     return error;
 }
@@ -178,7 +182,8 @@ int expiry_trim_attempts(void)
         exclude_writer(true);
         const int error = history_trim_attempts(service->id, service->token, first_kept_s * 1000, ATTEMPTS_MAX);
         exclude_writer(false);
-        first_error = first_error ? first_error : error;
+        if (!first_error)
+            first_error = error;
     }
     return first_error;
 }

@@ -161,7 +161,9 @@ static void forget_kept(struct pass *pass)
 /* The history is read after the snapshot, so it has every job that had left the tables by then. */
 static int read_kept(struct pass *pass, uint64_t mask, uint64_t bits)
 {
-    int error = pass->kept.bits ? history_inputs(&pass->position, note_kept, pass) : ESTALE;
+    int error = ESTALE;
+    if (pass->kept.bits)
+        error = history_inputs(&pass->position, note_kept, pass);
     if (error == ESTALE) {
         forget_kept(pass);
         *pass = (struct pass){.mask = mask, .bits = bits};

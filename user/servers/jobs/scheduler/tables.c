@@ -39,8 +39,12 @@ err_t tables_commit(void *fence, const struct sched_record *records, uint32_t co
             .section = TXN_THEN, .kind = r->bytes ? TXN_PUT : TXN_DELETE, .value_bytes = (uint16_t)r->bytes};
         used += put_step(steps + used, step, r->key, r->value);
     }
-    while ((err = cluster_txn(job_server.cluster, DEADLINE_NEVER, steps, used, &revision, &held)) == E_NOT_DELIVERED)
+    for (;;) {
+        err = cluster_txn(job_server.cluster, DEADLINE_NEVER, steps, used, &revision, &held);
+        if (err != E_NOT_DELIVERED)
+            break;
         pause_ms(RETRY_MS);
+    }
     if (!err && !held)
         server_restart("another scheduler has been elected");
     if (!err)

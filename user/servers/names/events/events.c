@@ -7,6 +7,7 @@
 #include "private.h"
 
 #include <base/assert.h>
+#include <base/try.h>
 #include <os/memory.h>
 #include <string.h>
 
@@ -61,9 +62,9 @@ bool events_may_watch(const struct open_file *file)
 err_t events_label(struct request *r, const struct inotify_label_in *in, struct inotify_label_out *out)
 {
     uint32_t n;
-    const err_t err = in->space < SPACE_LAYERS ? E_INVALID : tree_find_node(in->path, E_NO_ENTRY, &n);
-    if (err)
-        return err;
+    if (in->space < SPACE_LAYERS)
+        return E_INVALID;
+    TRY(tree_find_node(in->path, E_NO_ENTRY, &n));
     if (!labels && os_pages(memfs.node_limit * sizeof *labels, (void **)&labels))
         return E_FULL;
     set_name(&labels[n], (struct file_key){in->space, in->directory}, in->name);

@@ -7,6 +7,7 @@
 #include "tasks/tasks.h"
 
 #include <base/assert.h>
+#include <base/try.h>
 #include <os/capture.h>
 #include <os/memory.h>
 #include <string.h>
@@ -69,9 +70,9 @@ void queues_closed(const struct open_file *file)
 static err_t serve_create(struct request *r, const struct inotify_create_in *in, struct inotify_create_out *out)
 {
     struct open_file *file;
-    err_t err = events ? E_OK : start();
-    if (err || (err = counters_open_queue(&out->queue, &file)))
-        return err;
+    if (!events)
+        TRY(start());
+    TRY(counters_open_queue(&out->queue, &file));
     *queue_of(file) = (struct vfs_queue){.user = names.user};
     out->is_movable = request_mark(r).task != 0;
     out->queue_give = true;
@@ -187,7 +188,9 @@ err_t queues_dispatch(const void *service, struct request *r)
     const uint32_t op = TAG_OP(r->in.tag) & ~FILE_IDS_OP;
     if (op == INOTIFY_OP_REMOVE || op == INOTIFY_OP_PENDING)
         return counters_is_queue(open_of_badge(r->badge)) ? inner->dispatch(inner->handlers, r) : E_INVALID;
-    return op >= INOTIFY_OP_ATTACH && r->badge ? E_NO_RIGHT : tree_dispatch(service, r);
+    if (op >= INOTIFY_OP_ATTACH && r->badge)
+        return E_NO_RIGHT;
+    return tree_dispatch(service, r);
 }
 
 /* ---- for the mover ---- */

@@ -25,8 +25,9 @@ static uint32_t count_subdirectories(const char *path)
     struct bundle_tree_entry entry;
     uint32_t count = path[1] ? 0 : memfs.nodes[MEMFS_ROOT].subdirectories;
     for (uint64_t position = 0; bundle_tree_entry(name_space.bundle, path, &position, &entry);)
-        count += entry.directory &&
-                 (path[1] || memfs_child(&memfs, MEMFS_ROOT, entry.name, strlen(entry.name)) == MEMFS_NONE);
+        if (entry.directory &&
+            (path[1] || memfs_child(&memfs, MEMFS_ROOT, entry.name, strlen(entry.name)) == MEMFS_NONE))
+            count++;
     return count;
 }
 
@@ -145,8 +146,9 @@ err_t attributes_change(uint32_t n, uint32_t which, struct file_attributes value
         return refusal;
     if (is_nominal)
         user = OWNER_ADMIN;
-    const err_t err =
-        node->is_proxy ? E_NOT_SUPPORTED : vfs_change(user, which, &values, os_clock(CLOCK_ID_REALTIME_NS), &a);
+    err_t err = E_NOT_SUPPORTED;
+    if (!node->is_proxy)
+        err = vfs_change(user, which, &values, os_clock(CLOCK_ID_REALTIME_NS), &a);
     node->mode = (uint16_t)a.mode;
     if (is_nominal)
         node->nominal_user = a.user;

@@ -35,14 +35,17 @@ static bool may_wait(uint32_t user)
 {
     struct share_use use = {capacity, queued, 0};
     for (uint32_t i = 0; i < queued; i++)
-        use.held += queue[i].wanted.user == user;
+        if (queue[i].wanted.user == user)
+            use.held++;
     return os_share_grants(user, use, 1, "waits for file locks outside /data");
 }
 
 /* Answers the waiter if it can be answered or has given up. */
 static bool settle(handle_t reply, const struct range_lock *wanted)
 {
-    err_t err = reply_wanted(reply) ? set_range(wanted) : E_INTERRUPTED;
+    err_t err = E_INTERRUPTED;
+    if (reply_wanted(reply))
+        err = set_range(wanted);
     if (err == E_INTERRUPTED)
         os_handle_close(reply);
     else if (err != E_AGAIN)

@@ -27,7 +27,8 @@ static bool fits_share(const struct ranges *table, uint32_t user, uint32_t count
 {
     struct share_use use = {table->capacity, table->count, 0};
     for (const struct range_lock *held = table->held; held < table->held + table->count; held++)
-        use.held += held->user == user;
+        if (held->user == user)
+            use.held++;
     return count <= table->count || share_grants(user, use, count - table->count);
 }
 

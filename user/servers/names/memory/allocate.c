@@ -6,6 +6,7 @@
 #include "tasks/tasks.h"
 
 #include <base/compare.h>
+#include <base/try.h>
 #include <os/syscall.h>
 #include <vfs/allocate.h>
 
@@ -17,7 +18,9 @@ static err_t check_space(const struct request *r, uint32_t n, const struct vfs_a
     const uint64_t need = vfs_allocation_need(a, &file);
     tasks_before_write(r, n, need);
     struct names_space_out space = {.free_bytes = (uint64_t)memfs_pages_left(&memfs, n) * PAGE_BYTES};
-    const err_t err = memfs.nodes[n].area ? spill_space(&memfs.nodes[n], &space) : E_OK;
+    err_t err = E_OK;
+    if (memfs.nodes[n].area)
+        err = spill_space(&memfs.nodes[n], &space);
     return !err && need / PAGE_BYTES > space.free_bytes / PAGE_BYTES ? E_FULL : err;
 }
 
@@ -38,13 +41,22 @@ static err_t fill(const struct request *r, struct memfs_node *node, uint64_t off
 {
     const uint64_t first = offset - offset % PAGE_BYTES, old_bytes = node->bytes;
     *next = smaller(end, first + VFS_ALLOCATE_STEP);
-    err_t err = node->area ? spill_fill(r, node, offset, next) : E_NOT_FOUND;
+    err_t err = E_NOT_FOUND;
+    if (node->area)
+        err = spill_fill(r, node, offset, next);
     if (err != E_NOT_FOUND)
         return err;
     end = *next;
-    err = end > old_bytes ? memfs_truncate(&memfs, node->content, end, node->modified_ns) : E_OK;
-    if (!err)
-        err = node->memory ? mapping_fill(node, first, (uint32_t)(end - first)) : fill_pool(node, first, end);
+    if (end > old_bytes)
+        err = memfs_truncate(&memfs, node->content, end, node->modified_ns);
+    else
+        err = E_OK;
+    if (!err) {
+        if (node->memory)
+            err = mapping_fill(node, first, (uint32_t)(end - first));
+        else
+            err = fill_pool(node, first, end);
+    }
     if (err && node->bytes > old_bytes)
         memfs_truncate(&memfs, node->content, old_bytes, node->modified_ns);
     return err;
@@ -73,8 +85,8 @@ static err_t punch(struct memfs_node *node, uint64_t offset, uint64_t end, uint6
 static err_t punch_spilled(struct memfs_node *node, uint64_t offset, uint64_t end, uint64_t *next)
 {
     *next = smaller(end, offset - offset % VFS_ALLOCATE_STEP + VFS_ALLOCATE_STEP);
-    const err_t err = spill_punch(node, offset, *next);
-    return err ? err : punch(node, offset, *next, &end);
+    TRY(spill_punch(node, offset, *next));
+    return punch(node, offset, *next, &end);
 }
 
 err_t allocate_serve(struct request *r, const struct file_allocate_in *in, struct file_allocate_out *out)
@@ -88,9 +100,12 @@ err_t allocate_serve(struct request *r, const struct file_allocate_in *in, struc
     uint64_t next = a.end;
     err_t err = vfs_check_allocation(&a, MEMFS_FILE_MAX);
     out->done = in->bytes;
-    if (err || a.action == ALLOCATE_CHECK)
-        return err ? err : park_if_waiting(r, check_space(r, file->index, &a));
-    if (a.action == ALLOCATE_PUNCH ? seals_forbid_stores(node) : seals_forbid_growth(node, a.end))
+    if (err)
+        return err;
+    if (a.action == ALLOCATE_CHECK)
+        return park_if_waiting(r, check_space(r, file->index, &a));
+    const bool is_sealed = a.action == ALLOCATE_PUNCH ? seals_forbid_stores(node) : seals_forbid_growth(node, a.end);
+    if (is_sealed)
         return E_NOT_PERMITTED;
     attributes_before_write(file->index, file->user);
     node->modified_ns = node->changed_ns = os_clock(CLOCK_ID_REALTIME_NS);

@@ -121,7 +121,10 @@ static uint32_t read_page(const struct memfs_node *node, uint64_t offset, uint8_
 static err_t copy_sparsely(const struct memfs_node *node, handle_t memory, uint64_t bytes)
 {
     uint8_t page[PAGE_BYTES];
-    for (uint64_t at = 0; at < bytes && (at = mapping_next_page(node, at)) < bytes; at += PAGE_BYTES) {
+    for (uint64_t at = 0; at < bytes; at += PAGE_BYTES) {
+        at = mapping_next_page(node, at);
+        if (at >= bytes)
+            break;
         const uint32_t count = read_page(node, at, page);
         if (put(memory, at, page, count) != count)
             return E_FULL;
@@ -132,7 +135,10 @@ static err_t copy_sparsely(const struct memfs_node *node, handle_t memory, uint6
 /* Copies every page that the file has in the pool. A program may have written zeros to reserve space. */
 static err_t copy_runs(const struct memfs_node *node, handle_t memory)
 {
-    for (uint64_t at = 0; at < node->bytes && (at = mapping_next_page(node, at)) < node->bytes;) {
+    for (uint64_t at = 0; at < node->bytes;) {
+        at = mapping_next_page(node, at);
+        if (at >= node->bytes)
+            break;
         uint32_t count = LARGE_PAGES * PAGE_BYTES;
         const void *from = memfs_peek(&memfs, node->content, at, &count);
         if (put(memory, at, from, count) != count)
@@ -153,8 +159,12 @@ static err_t move_to_new_memory(struct memfs_node *node, uint64_t bytes)
     if (!budget || os_create(budget, OBJECT_MEMORY, PAGE_BYTES, MEMORY_SHARED | MEMORY_FILE, 0, &memory))
         return E_FULL;
     err_t err = resize(memory, bytes);
-    if (!err)
-        err = node->memory ? copy_sparsely(node, memory, bytes) : copy_runs(node, memory);
+    if (!err) {
+        if (node->memory)
+            err = copy_sparsely(node, memory, bytes);
+        else
+            err = copy_runs(node, memory);
+    }
     if (err) {
         os_handle_close(memory);
         return err;
@@ -172,7 +182,10 @@ static void move_to_pool(struct memfs_node *node)
     uint8_t page[PAGE_BYTES];
     const uint32_t memory_pages = node->memory_pages;
     set_memory_pages(node, 0); /* or the file would count twice */
-    for (uint64_t at = 0; (at = mapping_next_page(node, at)) < node->bytes; at += PAGE_BYTES) {
+    for (uint64_t at = 0;; at += PAGE_BYTES) {
+        at = mapping_next_page(node, at);
+        if (at >= node->bytes)
+            break;
         const uint32_t count = /* written zeros stay, as in copy_runs */
             node->promoted ? memfs_read(&memfs, node->content, at, page, PAGE_BYTES) : read_page(node, at, page);
         if (memfs_write_pages(&memfs, node->content, at, page, count) != count) {
@@ -255,7 +268,9 @@ void mapping_try_pool(struct memfs_node *node)
 /* Before a change that keeps the first `bytes`. */
 static err_t leave_private_users(struct memfs_node *node, uint64_t bytes)
 {
-    return !node->shared && mapping_is_in_use(node) ? move_to_new_memory(node, bytes) : E_OK;
+    if (!node->shared && mapping_is_in_use(node))
+        return move_to_new_memory(node, bytes);
+    return E_OK;
 }
 
 /* How much of a write there are pages for. */
@@ -293,7 +308,10 @@ static uint64_t memory_bytes(const struct memfs_node *node, uint64_t bytes)
 static uint32_t write_memory(struct memfs_node *node, uint64_t offset, const void *from, uint32_t count)
 {
     ASSERT(node->memory && !node->page_count);
-    if (!count || leave_private_users(node, node->bytes) || !(count = allowed_count(node, offset, count)))
+    if (!count || leave_private_users(node, node->bytes))
+        return 0;
+    count = allowed_count(node, offset, count);
+    if (!count)
         return 0;
     const uint64_t pages = pages_of(memory_bytes(node, node->bytes));
     const bool grows = pages_of(offset + count) > pages;
@@ -334,10 +352,13 @@ const struct memfs_memory_ops mapping_ops = {.read = read_memory,
 void mapping_note_stores(struct memfs_node *node)
 {
     uint64_t run = 0;
-    while (node->shared &&
-           (run = os_control(node->memory, OP_MEMORY_TAKE_DIRTY, DIRTY_OFFSET(run) + DIRTY_BYTES(run), UINT64_MAX, 0, 0)
-                      .value))
+    while (node->shared) {
+        run = os_control(node->memory, OP_MEMORY_TAKE_DIRTY, DIRTY_OFFSET(run) + DIRTY_BYTES(run), UINT64_MAX, 0, 0)
+                  .value;
+        if (!run)
+            break;
         node->modified_ns = node->changed_ns = os_clock(CLOCK_ID_REALTIME_NS);
+    }
 }
 
 uint64_t mapping_resident_bytes(const struct memfs_node *node)
@@ -359,7 +380,9 @@ err_t mapping_give_memory(struct memfs_node *node)
 {
     if (node->memory)
         return E_OK;
-    return make_room(node->user) ? move_to_new_memory(node, node->bytes) : E_FULL;
+    if (!make_room(node->user))
+        return E_FULL;
+    return move_to_new_memory(node, node->bytes);
 }
 
 static err_t memory_of_node(struct memfs_node *node, bool shared)
@@ -399,8 +422,12 @@ bool mapping_clone(struct memfs_node *from, struct memfs_node *to)
 
 err_t mapping_widen(struct memfs_node *node)
 {
-    err_t err = node->seals ? E_NOT_PERMITTED : memory_of_node(node, true);
-    if (!err && !(err = resize(node->memory, node->bytes > WIDENED_BYTES ? node->bytes : WIDENED_BYTES)))
+    err_t err = E_NOT_PERMITTED;
+    if (!node->seals)
+        err = memory_of_node(node, true);
+    if (!err)
+        err = resize(node->memory, node->bytes > WIDENED_BYTES ? node->bytes : WIDENED_BYTES);
+    if (!err)
         node->widened = true;
     return err;
 }
@@ -408,8 +435,10 @@ err_t mapping_widen(struct memfs_node *node)
 err_t mapping_serve(struct request *r, const struct file_memory_in *in, struct file_memory_out *out)
 {
     const struct open_file *file = open_of_badge(r->badge);
-    if (!file || r->remote)
-        return file ? E_NODE_BOUND : E_BAD_HANDLE;
+    if (!file)
+        return E_BAD_HANDLE;
+    if (r->remote)
+        return E_NODE_BOUND;
     if (file->kind != OPEN_PART && (file->kind != OPEN_MEMORY || memfs.nodes[file->index].kind != FILE_REGULAR))
         return E_NOT_SUPPORTED;
     if (!(file->flags & OPEN_READ))
@@ -424,7 +453,9 @@ err_t mapping_serve(struct request *r, const struct file_memory_in *in, struct f
     bool shared = in->flags & FILE_MAP_SHARED;
     bool stores = shared && (file->flags & (OPEN_WRITE | OPEN_APPEND)) == OPEN_WRITE && !seals_forbid_stores(node);
     handle_t page_cache = HANDLE_NONE;
-    err_t err = node->area ? spill_before_mapping(r, node, in, &page_cache) : E_OK;
+    err_t err = E_OK;
+    if (node->area)
+        err = spill_before_mapping(r, node, in, &page_cache);
     if (!err && !page_cache)
         err = memory_of_node(node, shared);
     if (node->area && node->memory && err != E_AGAIN)

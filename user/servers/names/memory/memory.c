@@ -35,8 +35,11 @@ static bool commit_chunk(void *at)
     err_t err = os_vm_map(os_process(), memory, 0, CHUNK_BYTES, (uint64_t)at, VM_READ | VM_WRITE | VM_FIXED, &address);
     os_handle_close(memory);
     committed_pages += err ? 0 : CHUNK_PAGES;
-    if (!err && (err = os_pages_commit(at, CHUNK_BYTES)))
-        release_chunk(at);
+    if (!err) {
+        err = os_pages_commit(at, CHUNK_BYTES);
+        if (err)
+            release_chunk(at);
+    }
     return err == E_OK;
 }
 

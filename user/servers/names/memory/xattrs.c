@@ -5,6 +5,7 @@
 #include "paths/paths.h"
 #include "tasks/tasks.h"
 
+#include <base/try.h>
 #include <os/syscall.h>
 #include <vfs/xattr.h>
 
@@ -14,11 +15,11 @@ static err_t store(const struct request *r, struct memfs_node *node, const void 
 {
     const uint64_t now_ns = os_clock(CLOCK_ID_REALTIME_NS);
     uint32_t written;
-    err_t err = node->xattrs ? E_OK : memfs_create_unnamed(&memfs, node->content, 0, node->user, now_ns, &node->xattrs);
-    if (err)
-        return err;
+    if (!node->xattrs)
+        TRY(memfs_create_unnamed(&memfs, node->content, 0, node->user, now_ns, &node->xattrs));
     tasks_before_write(r, node->xattrs, bytes);
-    if (!(err = memfs_write(&memfs, node->xattrs, 0, set, bytes, now_ns, &written))) {
+    err_t err = memfs_write(&memfs, node->xattrs, 0, set, bytes, now_ns, &written);
+    if (!err) {
         memfs_truncate(&memfs, node->xattrs, bytes, now_ns);
         node->changed_ns = now_ns;
     }
@@ -37,7 +38,9 @@ static err_t apply(const struct request *r, const struct vfs_node *file, struct 
     uint32_t bytes = node->xattrs ? XATTR_SET_MAX : 0;
     const void *set = bytes ? memfs_peek(&memfs, node->xattrs, 0, &bytes) : NULL;
     const err_t err = vfs_xattr(call, file, set, bytes);
-    return err || !vfs_xattr_changes(call->action) ? err : store(r, node, call->result, call->result_bytes);
+    if (err || !vfs_xattr_changes(call->action))
+        return err;
+    return store(r, node, call->result, call->result_bytes);
 }
 
 err_t xattrs_serve_file(struct request *r, const struct file_xattr_in *in, struct file_xattr_out *out)
@@ -63,7 +66,9 @@ err_t xattrs_read(const struct vfs_node *file, const struct directory_xattr_at_i
                   struct directory_xattr_at_out *out)
 {
     struct vfs_xattr_call call = VFS_XATTR_CALL_OF(in, names.user, names_bulk);
-    const err_t err = vfs_xattr_changes(in->action) ? E_INVALID : apply(names.request, file, &call);
+    err_t err = E_INVALID;
+    if (!vfs_xattr_changes(in->action))
+        err = apply(names.request, file, &call);
     *out = (struct directory_xattr_at_out){call.result, call.result_bytes};
     return err;
 }

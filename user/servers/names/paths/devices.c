@@ -7,6 +7,7 @@
 #include <abi/devices.h>
 #include <abi/mounts.h>
 #include <base/assert.h>
+#include <base/try.h>
 #include <os/log.h>
 #include <os/service.h>
 #include <os/syscall.h>
@@ -63,18 +64,20 @@ static err_t add_link(const char *path, const char *service, handle_t endpoint, 
     const struct vfs v = {&nodes_ops, (void *)&name_space, .user = names.user};
     struct vfs_place p;
     uint32_t link;
-    err_t err = path[0] == '/' ? vfs_walk(&v, &(struct vfs_path){.text = path}, &p) : E_INVALID;
-    if (err || p.exists)
-        return err ? err : E_EXISTS;
+    if (path[0] != '/')
+        return E_INVALID;
+    TRY(vfs_walk(&v, &(struct vfs_path){.text = path}, &p));
+    if (p.exists)
+        return E_EXISTS;
     uint64_t top = p.directory.id;
     while (node_is_in_memory(top) && memfs.nodes[top].parent != MEMFS_ROOT)
         top = memfs.nodes[top].parent;
     if (top != paths.devices && top != paths.services)
         return E_READ_ONLY;
-    if ((err = link_take(service, endpoint, &link)))
-        return err;
+    TRY(link_take(service, endpoint, &link));
     p.node = (struct vfs_node){.kind = kind, .mode = 0666, .user = names.user, .group = names.user};
-    if ((err = tree_store(&p, node_out)))
+    err_t err = tree_store(&p, node_out);
+    if (err)
         links[link].used = false;
     else
         memfs.nodes[*node_out].tag = link;

@@ -85,7 +85,9 @@ static err_t lookup(const struct vfs *v, const struct vfs_step *step, struct vfs
     const uint32_t n = id < NODE_BUNDLE ? memfs_child(tree->fs, (uint32_t)id, step->name, step->bytes) : MEMFS_NONE;
     if (n != MEMFS_NONE)
         return describe(v, n, node_out);
-    return node_is_in_memory(id) ? E_NO_ENTRY : lookup_in_bundle(tree, step, node_out);
+    if (node_is_in_memory(id))
+        return E_NO_ENTRY;
+    return lookup_in_bundle(tree, step, node_out);
 }
 
 static uint64_t parent_in_bundle(const struct nodes *tree, uint64_t id)

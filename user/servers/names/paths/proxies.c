@@ -45,7 +45,9 @@ static void collect_sockets(void)
 {
     const uint64_t deadline = os_deadline_ms(COLLECT_MS);
     for (struct memfs_node *node = next_proxy(NULL), *next; node; node = next) {
-        const err_t err = is_bound(node) ? socket_token(node->tag, deadline, NULL) : E_OK;
+        err_t err = E_OK;
+        if (is_bound(node))
+            err = socket_token(node->tag, deadline, NULL);
         next = next_proxy(node);
         if (err == E_CONN_REFUSED || err == E_GONE)
             unbind(node);
@@ -105,8 +107,10 @@ void proxies_freed(const struct memfs_node *node)
 static err_t serve_proxy(struct request *r, const struct special_proxy_in *in, struct special_proxy_out *out)
 {
     struct file_attributes a;
-    if (r->badge || in->attributes_length != sizeof a)
-        return r->badge ? E_NO_RIGHT : E_BAD_MESSAGE;
+    if (r->badge)
+        return E_NO_RIGHT;
+    if (in->attributes_length != sizeof a)
+        return E_BAD_MESSAGE;
     memcpy(&a, in->attributes, sizeof a);
     if ((a.kind != FILE_PIPE && a.kind != FILE_SOCKET) || (in->endpoint && !is_reference(in->endpoint)))
         return E_INVALID;
@@ -143,8 +147,11 @@ static err_t serve_open(struct request *r, const struct special_open_in *in, str
     if (!vfs_may_open(file->user, &node, flags))
         return E_ACCESS;
     names.user = file->user;
-    const err_t err = node.kind == FILE_PIPE ? pipes_open_named(file->index, flags, r, &opened)
-                                             : devices_open(&memfs.nodes[file->index], flags, &opened);
+    err_t err;
+    if (node.kind == FILE_PIPE)
+        err = pipes_open_named(file->index, flags, r, &opened);
+    else
+        err = devices_open(&memfs.nodes[file->index], flags, &opened);
     *out = (struct special_open_out){.file = opened.file, .file_give = opened.file_give, .kind = opened.kind};
     return err;
 }
@@ -164,7 +171,7 @@ static const struct memfs_node *proxy_of_file(const struct open_file *file)
 static const struct memfs_node *proxy_of_socket(uint64_t badge)
 {
     struct handle_info info;
-    for (const struct memfs_node *node = NULL; (node = next_proxy(node));)
+    for (const struct memfs_node *node = next_proxy(NULL); node; node = next_proxy(node))
         if (is_bound(node) && !os_handle_info(node->tag, &info) && (info.badge & ~REFERENCE_BITS) == badge)
             return node;
     return NULL;

@@ -21,6 +21,7 @@
 #include <abi/mounts.h>
 #include <base/assert.h>
 #include <base/format.h>
+#include <base/try.h>
 #include <os/capture.h>
 #include <string.h>
 
@@ -139,19 +140,14 @@ err_t views_make(struct request *r, const struct names_view_in *in, struct names
     static char buffer[PATH_BYTES_MAX];
     char name[PATH_PART_MAX + 1];
     uint32_t n, jobs;
-    err_t err = tree_find_node(in->path, E_INVALID, &n);
-    if (err)
-        return err;
+    TRY(tree_find_node(in->path, E_INVALID, &n));
     const struct memfs_node *scratch = &memfs.nodes[n];
     if (scratch->kind != FILE_DIRECTORY || tree_find_node(MOUNT_JOBS, E_INVALID, &jobs) || scratch->parent != jobs ||
         strlen(MOUNT_JOBS "/" VIEW_SUFFIX) + scratch->name_bytes > NAMES_VIEW_DIRECTORY_MAX)
         return E_INVALID;
     base_format(name, sizeof name, "%s" VIEW_SUFFIX, scratch->name);
-    err = in->movable
-              ? E_OK
-              : memfs_create(&memfs, jobs, name, FILE_DIRECTORY, scratch->mode, OWNER_ADMIN, scratch->modified_ns, &n);
-    if (err)
-        return err;
+    if (!in->movable)
+        TRY(memfs_create(&memfs, jobs, name, FILE_DIRECTORY, scratch->mode, OWNER_ADMIN, scratch->modified_ns, &n));
     struct memfs_node *view = &memfs.nodes[n];
     view->view = in->movable ? VIEW_ITSELF : VIEW_BESIDE;
     view->traits |= VFS_REDIRECTS;

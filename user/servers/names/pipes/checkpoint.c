@@ -16,7 +16,8 @@ void pipes_describe(const struct open_file *file, struct saved_file *saved)
     saved->capacity = p->pipe.capacity;
     for (const struct open_file *end = open_next(NULL); end && saved->ends < p->readers + p->writers;
          end = open_next(end))
-        saved->ends += end->kind == OPEN_PIPE && end->index == file->index;
+        if (end->kind == OPEN_PIPE && end->index == file->index)
+            saved->ends++;
 }
 
 err_t pipes_save_bytes(const struct open_file *file, uint64_t offset, struct capture_save_out *out)
@@ -46,5 +47,7 @@ err_t pipes_load_packets(const struct open_file *file, const struct capture_load
     const uint32_t count = in->record_length / sizeof(struct pipe_packet);
     const err_t err = pipes_allow_packets(file);
     const struct pipe_state *p = pipe_of(file);
-    return err ? err : packets_load(pipes_packets(p), &p->pipe, in->record, count);
+    if (err)
+        return err;
+    return packets_load(pipes_packets(p), &p->pipe, in->record, count);
 }

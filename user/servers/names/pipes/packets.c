@@ -38,7 +38,9 @@ uint32_t packets_take(struct packets *all, struct pipe *p, struct pages *pool, v
 err_t packets_untake(struct packets *all, struct pipe *p, struct pages *pool, const void *from, uint32_t count)
 {
     const uint32_t before = pipe_filled(p);
-    const err_t err = all->count < PACKETS_MAX ? pipe_untake(p, pool, from, count) : E_FULL;
+    err_t err = E_FULL;
+    if (all->count < PACKETS_MAX)
+        err = pipe_untake(p, pool, from, count);
     const uint32_t added = pipe_filled(p) - before;
     for (uint32_t i = 0; i < all->count; i++)
         all->list[i].offset += added;

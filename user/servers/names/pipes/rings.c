@@ -120,7 +120,8 @@ bool rings_divert(struct pipe_state *p, bool writes, uint64_t ticket)
     if (ticket != ring->tickets[writes]) {
         ring->tickets[writes] = ticket;
         ring->streak = 0;
-        ring->foreign_end = writes ? p->pipe.written : ring->foreign_end;
+        if (writes)
+            ring->foreign_end = p->pipe.written;
     }
     ring->streak++;
     return has_earned_ring(p) && ring_open(p);

@@ -5,6 +5,7 @@
 #include "tasks/tasks.h"
 
 #include <base/compare.h>
+#include <base/try.h>
 #include <os/memory.h>
 #include <os/startup.h>
 
@@ -34,12 +35,13 @@ void spill_alarm(void)
 err_t spill_make_area(struct request *r, const struct scratch_area_in *in, struct scratch_area_out *out)
 {
     uint32_t dir, free = 0;
-    const err_t err = tasks_find_directory(in->path, &dir);
-    if (err || memfs.nodes[dir].area)
-        return err ? err : E_EXISTS;
+    TRY(tasks_find_directory(in->path, &dir));
+    if (memfs.nodes[dir].area)
+        return E_EXISTS;
     while (areas[free].refs)
         free++;
-    area_end += free == area_end;
+    if (free == area_end)
+        area_end++;
     areas[free] = (struct area){.is_layer = in->is_layer,
                                 .limit_pages = pages_for(smaller(in->limit_bytes, INT64_MAX)),
                                 .reserved_pages = in->reserved_bytes / PAGE_BYTES};
@@ -52,8 +54,11 @@ static err_t serve_nominal(struct request *r, const struct scratch_nominal_in *i
     uint32_t dir;
     const err_t err = tasks_find_directory(in->path, &dir);
     struct area *area = err ? NULL : memfs.nodes[dir].area;
-    if (!area || !area->is_layer)
-        return err ? err : E_INVALID;
+    if (!area || !area->is_layer) {
+        if (err)
+            return err;
+        return E_INVALID;
+    }
     area->has_nominal_owners = true;
     return E_OK;
 }
@@ -63,8 +68,11 @@ static err_t serve_soften(struct request *r, const struct scratch_soften_in *in,
     uint32_t dir;
     const err_t err = tasks_find_directory(in->path, &dir);
     struct area *area = err ? NULL : memfs.nodes[dir].area;
-    if (!area || !area->limit_pages)
-        return err ? err : E_INVALID;
+    if (!area || !area->limit_pages) {
+        if (err)
+            return err;
+        return E_INVALID;
+    }
     area->minimum_pages = area->limit_pages;
     area->limit_pages = 0;
     return E_OK;
@@ -73,9 +81,9 @@ static err_t serve_soften(struct request *r, const struct scratch_soften_in *in,
 static err_t serve_lasting(struct request *r, const struct scratch_lasting_in *in, struct scratch_lasting_out *out)
 {
     uint32_t dir;
-    const err_t err = tasks_find_directory(in->path, &dir);
-    if (err || !memfs.nodes[dir].area)
-        return err ? err : E_INVALID;
+    TRY(tasks_find_directory(in->path, &dir));
+    if (!memfs.nodes[dir].area)
+        return E_INVALID;
     memfs.nodes[dir].area->is_lasting = true;
     return E_OK;
 }
@@ -208,5 +216,7 @@ static const struct scratch_server scratch_handlers = {.area = spill_make_area,
 err_t spill_dispatch(const void *handlers, struct request *r)
 {
     const struct service inner = SCRATCH_SERVED_BY(&scratch_handlers);
-    return r->badge || r->remote ? E_ACCESS : tree_dispatch(&inner, r);
+    if (r->badge || r->remote)
+        return E_ACCESS;
+    return tree_dispatch(&inner, r);
 }

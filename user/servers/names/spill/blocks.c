@@ -74,7 +74,8 @@ static void add_to_file(struct block *b, uint64_t bytes)
     struct memfs_node *node = node_of(b);
     hash_insert(&blocks.by_offset, &b->link, b->link.hash);
     node->blocks = blocks.at[b->next].previous = block_number(b);
-    area_account(node->area)->blocks += !b->is_borrowed;
+    if (!b->is_borrowed)
+        area_account(node->area)->blocks++;
     set_bytes(b, bytes);
 }
 
@@ -195,8 +196,10 @@ static err_t admit_unplaced(const struct memfs_node *node)
 {
     uint64_t left;
     err_t err = area_blocks_left(node, &left);
+    if (!err && (!left || !make_tables()))
+        err = E_FULL;
     if (!err)
-        err = left && make_tables() ? disk_queue_admit_dirty() : E_FULL;
+        err = disk_queue_admit_dirty();
     return !err || err == E_AGAIN ? err : E_FULL;
 }
 
@@ -247,10 +250,20 @@ err_t block_make_dirty(struct block *b)
 {
     if (b->is_dirty)
         return E_OK;
-    err_t err = b->is_loading ? E_AGAIN : disk_queue_admit_dirty();
-    if (!err && b->next_sharer)
-        err = area_pages_left(node_of(b)) ? admit_unplaced(node_of(b)) : E_FULL;
-    if (err || (err = block_read(b, 0, buffer, BLOCK_BYTES)) || (err = pin_buffer(b)))
+    err_t err = E_AGAIN;
+    if (!b->is_loading)
+        err = disk_queue_admit_dirty();
+    if (!err && b->next_sharer) {
+        if (area_pages_left(node_of(b)))
+            err = admit_unplaced(node_of(b));
+        else
+            err = E_FULL;
+    }
+    if (!err)
+        err = block_read(b, 0, buffer, BLOCK_BYTES);
+    if (!err)
+        err = pin_buffer(b);
+    if (err)
         return err;
     leave_shared_place(b);
     note_dirty(b);
@@ -313,9 +326,12 @@ err_t blocks_change_cache(struct memfs_node *node, handle_t page_cache)
     for (uint32_t n = node->blocks; n && !err; n = blocks.at[n].next) {
         struct block *b = &blocks.at[n];
         const struct cached to = cached_in(b, page_cache);
-        if (b->is_dirty && !(err = block_read(b, 0, buffer, BLOCK_BYTES))) {
-            block_extend(b, block_offset(b) + BLOCK_BYTES);
-            err = os_cache_supply(to.cache, to.at, buffer, BLOCK_BYTES, true);
+        if (b->is_dirty) {
+            err = block_read(b, 0, buffer, BLOCK_BYTES);
+            if (!err) {
+                block_extend(b, block_offset(b) + BLOCK_BYTES);
+                err = os_cache_supply(to.cache, to.at, buffer, BLOCK_BYTES, true);
+            }
         }
     }
     if (!err)
@@ -386,7 +402,8 @@ bool block_written(struct block *b, handle_t lent)
 
 void block_free(struct block *b)
 {
-    blocks.unplaced -= !b->place.store;
+    if (!b->place.store)
+        blocks.unplaced--;
     blocks.used--;
     *b = (struct block){.next_queued = blocks.first_free};
     blocks.first_free = block_number(b);

@@ -3,6 +3,7 @@
 #include "memory/memory.h"
 
 #include <base/compare.h>
+#include <base/try.h>
 
 #define READ_AHEAD_BLOCKS 3u
 
@@ -60,7 +61,9 @@ static err_t prepare(struct memfs_node *node, uint64_t offset, uint64_t end, boo
     node->clone = 0;
     if (!is_spilled(node) && (node->widened || (node->memory && mapping_is_in_use(node))))
         return E_OK;
-    err_t err = end > node->bytes && node->page_cache ? page_cache_grow(node->page_cache, end) : E_OK;
+    err_t err = E_OK;
+    if (end > node->bytes && node->page_cache)
+        err = page_cache_grow(node->page_cache, end);
     for (uint64_t at = offset; !err && at < end; at = piece_end(at, end)) {
         struct block *b = block_find(node, at);
         if (b)
@@ -90,10 +93,13 @@ static uint32_t write_prepared(const struct request *r, struct memfs_node *node,
     for (uint32_t count = 0, written = 0; at < end && written == count; at += written, from += written) {
         struct block *b = block_find(node, at);
         count = (uint32_t)((node->blocks ? piece_end(at, end) : end) - at);
-        if (!b)
+        if (!b) {
             (void)file_write_in_memory(r, node, at, from, count, &written);
-        else if ((written = extend(node, b, at + count) ? 0 : count))
-            block_write(b, at, from, count);
+        } else {
+            written = extend(node, b, at + count) ? 0 : count;
+            if (written)
+                block_write(b, at, from, count);
+        }
     }
     return (uint32_t)(at - offset);
 }
@@ -112,10 +118,15 @@ err_t spill_write(const struct request *r, struct memfs_node *node, uint64_t off
         area_note_writer(r, node);
     const uint64_t end = end_after_holes(node, offset, offset + count, area_pages_left(node));
     const bool wants_disk = prefers_disk(node);
-    err_t err = wants_disk || is_spilled(node) ? prepare(node, offset, end, wants_disk) : E_OK;
+    err_t err = E_OK;
+    if (wants_disk || is_spilled(node))
+        err = prepare(node, offset, end, wants_disk);
     *written_out = err ? 0 : write_prepared(r, node, offset, end, from);
-    if (!err && !*written_out && !wants_disk && !(err = prepare(node, offset, end, true))) /* the node is full */
-        *written_out = write_prepared(r, node, offset, end, from);
+    if (!err && !*written_out && !wants_disk) {
+        err = prepare(node, offset, end, true);
+        if (!err) /* the node is full */
+            *written_out = write_prepared(r, node, offset, end, from);
+    }
     return err || *written_out ? err : E_FULL;
 }
 
@@ -127,8 +138,10 @@ err_t spill_fill(const struct request *r, struct memfs_node *node, uint64_t offs
         return E_FULL;
     const err_t err = prepare(node, offset, *end, prefers_disk(node));
     struct block *b = block_find(node, offset);
-    if (err || !b)
-        return err ? err : E_NOT_FOUND;
+    if (err)
+        return err;
+    if (!b)
+        return E_NOT_FOUND;
     return extend(node, b, *end);
 }
 
@@ -139,9 +152,8 @@ err_t spill_punch(struct memfs_node *node, uint64_t offset, uint64_t end)
     node->clone = 0;
     for (uint64_t at = offset; at < end; at = piece_end(at, end)) {
         struct block *b = block_find(node, at);
-        const err_t err = b && piece_end(at, end) - at < BLOCK_BYTES ? block_make_dirty(b) : E_OK;
-        if (err)
-            return err;
+        if (b && piece_end(at, end) - at < BLOCK_BYTES)
+            TRY(block_make_dirty(b));
     }
     for (uint64_t at = offset; at < end; at = piece_end(at, end)) {
         struct block *b = block_find(node, at);

@@ -52,7 +52,8 @@ static struct block *pop(struct block_queue *q)
 static void make_clean(struct block *b)
 {
     ASSERT(blocks.dirty >= b->is_dirty);
-    blocks.dirty -= b->is_dirty;
+    if (b->is_dirty)
+        blocks.dirty--;
     b->is_dirty = b->is_loading = false;
 }
 
@@ -84,7 +85,9 @@ static err_t send(struct scratch_order order, uint64_t bytes)
     const handle_t caller = callers[--caller_count];
     const struct scratch_next_out out = {.order = (const void *)&order, .order_length = sizeof order};
     const err_t err = lent_write(caller, 0, data, bytes), lost = scratch_next_reply(caller, err, &out);
-    return err ? err : lost;
+    if (err)
+        return err;
+    return lost;
 }
 
 static void send_block(struct block *b)
@@ -154,7 +157,9 @@ static err_t measure_if_stale(void)
 err_t disks_free_blocks(uint64_t *count_out)
 {
     *count_out = smaller(excess(disks.free_slots, blocks.unplaced), blocks.limit - blocks.used);
-    return server && !disks.are_absent ? measure_if_stale() : E_OK;
+    if (server && !disks.are_absent)
+        return measure_if_stale();
+    return E_OK;
 }
 
 err_t disks_find(void)
@@ -213,7 +218,8 @@ static void finish_write(struct block *b, err_t err, struct scratch_place place,
     disks.rejections = err ? disks.rejections + 1 : 0;
     disks.error = err == E_FULL ? E_FULL : E_IO;
     if (!err) {
-        blocks.unplaced -= !b->place.store;
+        if (!b->place.store)
+            blocks.unplaced--;
         b->place = place;
     }
     if (!err && !b->is_dropped && block_written(b, lent))

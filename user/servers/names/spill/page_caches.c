@@ -13,6 +13,7 @@
 #include <abi/mounts.h>
 #include <base/assert.h>
 #include <base/compare.h>
+#include <base/try.h>
 #include <os/memory.h>
 #include <os/service.h>
 #include <os/startup.h>
@@ -54,7 +55,11 @@ static err_t supply(struct memfs_node *node, uint64_t offset, bool stores)
     struct block *b = block_find(node, offset);
     uint8_t byte;
     if (!stores) {
-        const err_t err = b ? block_read(b, offset, &byte, 1) : block_show_hole(node, offset);
+        err_t err;
+        if (b)
+            err = block_read(b, offset, &byte, 1);
+        else
+            err = block_show_hole(node, offset);
         if (!err)
             spill_read_ahead(node, offset);
         return err;
@@ -62,7 +67,9 @@ static err_t supply(struct memfs_node *node, uint64_t offset, bool stores)
     node->modified_ns = node->changed_ns = os_clock(CLOCK_ID_REALTIME_NS);
     if (b)
         return block_make_dirty(b);
-    return area_pages_left(node) ? block_create(node, offset) : E_FULL;
+    if (!area_pages_left(node))
+        return E_FULL;
+    return block_create(node, offset);
 }
 
 err_t page_caches_fault(struct request *r, const struct scratch_fault_in *in, struct scratch_fault_out *out)
@@ -85,7 +92,9 @@ err_t page_cache_grow(handle_t page_cache, uint64_t file_bytes)
 {
     struct memory_info info = {0};
     os_control(page_cache, OP_MEMORY_INFO, (uint64_t)&info, 0, 0, 0);
-    return info.bytes < MOUNT_MEMORY_OFFSET + file_bytes ? page_cache_resize(page_cache, file_bytes) : E_OK;
+    if (info.bytes < MOUNT_MEMORY_OFFSET + file_bytes)
+        return page_cache_resize(page_cache, file_bytes);
+    return E_OK;
 }
 
 static uint64_t page_cache_bytes(uint64_t file_bytes)
@@ -100,11 +109,14 @@ err_t page_cache_resize(handle_t page_cache, uint64_t file_bytes)
 
 static err_t cover_with_blocks(struct memfs_node *node)
 {
-    for (uint64_t at;
-         (at = node->covered * BLOCK_BYTES) < node->bytes && (at = mapping_next_page(node, at)) < node->bytes;) {
-        const err_t err = block_find(node, at) ? E_OK : block_create(node, at);
-        if (err)
-            return err;
+    for (;;) {
+        const uint64_t at = node->covered * BLOCK_BYTES;
+        if (at < node->bytes)
+            at = mapping_next_page(node, at);
+        if (at >= node->bytes)
+            break;
+        if (!block_find(node, at))
+            TRY(block_create(node, at));
         node->covered = (uint32_t)(at / BLOCK_BYTES) + 1;
     }
     node->covered = 0;
@@ -113,8 +125,8 @@ static err_t cover_with_blocks(struct memfs_node *node)
 
 err_t spill_cover(struct memfs_node *node)
 {
-    const err_t err = cover_with_blocks(node);
-    return err ? err : cover_with_blocks(node); /* the first pass may have waited while others wrote */
+    TRY(cover_with_blocks(node));
+    return cover_with_blocks(node); /* the first pass may have waited while others wrote */
 }
 
 static bool can_add_page_cache(void)
@@ -127,7 +139,9 @@ static bool can_add_page_cache(void)
 
 static err_t prepare_page_cache(struct memfs_node *node)
 {
-    const err_t err = can_add_page_cache() ? spill_cover(node) : E_FULL;
+    err_t err = E_FULL;
+    if (can_add_page_cache())
+        err = spill_cover(node);
     if (err || node->page_cache)
         return err;
     spill_drop_from(node, node->bytes);
@@ -170,9 +184,10 @@ static err_t open_page_cache(struct memfs_node *node)
 {
     handle_t page_cache;
     uint64_t blocks_left;
-    err_t err = area_blocks_left(node, &blocks_left);
-    if (err || (err = blocks_left || node->blocks ? prepare_page_cache(node) : E_FULL))
-        return err;
+    TRY(area_blocks_left(node, &blocks_left));
+    if (!blocks_left && !node->blocks)
+        return E_FULL;
+    TRY(prepare_page_cache(node));
     if (os_cache_create(os_budget(), PAGE_BYTES, MEMORY_FILE, &page_cache))
         return E_FULL;
     if (page_cache_resize(page_cache, node->bytes) || blocks_change_cache(node, page_cache)) {
@@ -190,10 +205,11 @@ static err_t open_clone(struct memfs_node *node, handle_t *page_cache_out)
 {
     const struct area *area = area_account(node->area);
     uint32_t n;
-    err_t err = area->limit_pages && area->spilled_pages > area->limit_pages ? E_FULL : prepare_page_cache(node);
-    if (err || (err = disk_queue_admit_dirty()) ||
-        (err = memfs_create_unnamed(&memfs, node->content, 0, node->user, 0, &n)))
-        return err;
+    if (area->limit_pages && area->spilled_pages > area->limit_pages)
+        return E_FULL;
+    TRY(prepare_page_cache(node));
+    TRY(disk_queue_admit_dirty());
+    TRY(memfs_create_unnamed(&memfs, node->content, 0, node->user, 0, &n));
     struct memfs_node *clone = &memfs.nodes[n];
     if (os_cache_create(os_budget(), page_cache_bytes(node->bytes), 0, &clone->page_cache)) {
         memfs_release(&memfs, n);
@@ -201,7 +217,8 @@ static err_t open_clone(struct memfs_node *node, handle_t *page_cache_out)
     }
     clone->bytes = node->bytes;
     struct page_cache *cache = list_page_cache(clone, node);
-    if ((err = blocks_clone(node, clone))) {
+    err_t err = blocks_clone(node, clone);
+    if (err) {
         close_page_cache(cache);
         return err;
     }
@@ -234,11 +251,15 @@ void page_caches_review(void)
 static err_t fetch_block(struct memfs_node *node, struct block *b)
 {
     const uint32_t count = (uint32_t)smaller(b->bytes, excess(node->bytes, block_offset(b)));
-    const err_t err = count ? block_read(b, 0, names_bulk, count) : E_OK;
+    err_t err = E_OK;
+    if (count)
+        err = block_read(b, 0, names_bulk, count);
     for (uint32_t i = 0, n = b->next; err == E_AGAIN && n && i < FETCHED_BLOCKS; i++, n = blocks.at[n].next)
         block_prefetch(&blocks.at[n]);
-    if (err || mapping_ops.write(node, block_offset(b), names_bulk, count) != count)
-        return err ? err : E_FULL;
+    if (err)
+        return err;
+    if (mapping_ops.write(node, block_offset(b), names_bulk, count) != count)
+        return E_FULL;
     block_drop(b);
     return E_OK;
 }
@@ -246,7 +267,9 @@ static err_t fetch_block(struct memfs_node *node, struct block *b)
 static err_t fetch_all(const struct request *r, struct memfs_node *node)
 {
     tasks_before_write(r, node->content, (uint64_t)node->spilled_pages * PAGE_BYTES);
-    err_t err = node->spilled_pages > memfs_pages_left(&memfs, node->content) ? E_FULL : mapping_give_memory(node);
+    err_t err = E_FULL;
+    if (node->spilled_pages <= memfs_pages_left(&memfs, node->content))
+        err = mapping_give_memory(node);
     node->covered = node->clone = 0;
     while (!err && node->blocks)
         err = fetch_block(node, &blocks.at[node->blocks]);
@@ -269,8 +292,12 @@ static err_t page_cache_for_shared(struct memfs_node *node, uint64_t end, handle
 {
     const uint64_t reach = end > node->bytes ? end : node->bytes;
     err_t err = E_OK;
-    if (!node->page_cache)
-        err = needs_page_cache(node, reach) ? open_page_cache(node) : E_FULL;
+    if (!node->page_cache) {
+        if (needs_page_cache(node, reach))
+            err = open_page_cache(node);
+        else
+            err = E_FULL;
+    }
     *page_cache_out = node->page_cache;
     return err;
 }
@@ -283,7 +310,9 @@ static err_t page_cache_for_private(struct memfs_node *node, uint64_t length, ha
     }
     const bool is_large =
         is_spilled(node) && needs_page_cache(node, node->page_cache ? smaller(length, node->bytes) : node->bytes);
-    const err_t err = is_large ? open_clone(node, page_cache_out) : E_FULL;
+    err_t err = E_FULL;
+    if (is_large)
+        err = open_clone(node, page_cache_out);
     const bool prefers_copy = node->page_cache || (is_large && pages_for(length) < node->spilled_pages / 2);
     return err == E_FULL && prefers_copy ? E_BUSY : err;
 }
@@ -303,11 +332,16 @@ err_t spill_before_mapping(const struct request *r, struct memfs_node *node, con
     area_note_writer(r, node);
     if (!node->page_cache && mapped_make_way(node) == E_AGAIN)
         return E_AGAIN;
-    const err_t err = in->flags & FILE_MAP_SHARED ? page_cache_for_shared(node, end, page_cache_out)
-                                                  : page_cache_for_private(node, length, page_cache_out);
+    err_t err;
+    if (in->flags & FILE_MAP_SHARED)
+        err = page_cache_for_shared(node, end, page_cache_out);
+    else
+        err = page_cache_for_private(node, length, page_cache_out);
     if (!err)
         note_mapper(r, *page_cache_out);
     if (err != E_FULL)
         return err;
-    return node->blocks ? fetch_all(r, node) : E_OK;
+    if (node->blocks)
+        return fetch_all(r, node);
+    return E_OK;
 }

@@ -55,7 +55,8 @@ static void answer(struct parked **link, err_t err)
     (void)reply_send(p->request.reply, err, &p->request.answer);
     for (uint32_t i = 0; i < p->request.given_count; i++)
         os_handle_close(p->request.given[i]);
-    if (!(*link = p->next))
+    *link = p->next;
+    if (!*link)
         last = link;
     p->next = unused;
     unused = p;

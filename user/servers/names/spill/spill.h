@@ -55,5 +55,7 @@ void parked_forget(uint64_t badge);
 
 static inline err_t park_if_waiting(struct request *r, err_t err)
 {
-    return err == E_AGAIN ? park(r) : err;
+    if (err != E_AGAIN)
+        return err;
+    return park(r);
 }

@@ -12,6 +12,7 @@
 
 #include <abi/pipe_packets.h>
 #include <abi/saved.h>
+#include <base/try.h>
 #include <os/capture.h>
 #include <os/ration.h>
 #include <os/startup.h>
@@ -170,7 +171,9 @@ static err_t serve_save(struct request *r, const struct capture_save_in *in, str
         return pipes_save_bytes(file, in->index, out);
     if (in->what == SAVED_PACKETS && file && file->kind == OPEN_PIPE)
         return pipes_save_packets(file, out);
-    return in->what == SAVED_LOCK && file ? locks_save(r->badge, in->index, out) : E_BAD_MESSAGE;
+    if (in->what != SAVED_LOCK || !file)
+        return E_BAD_MESSAGE;
+    return locks_save(r->badge, in->index, out);
 }
 
 /* ---- loading ---- */
@@ -181,10 +184,9 @@ static err_t load_node(const struct request *r, uint64_t task, const struct save
 {
     const uint32_t user = badge_user(r->badge);
     uint32_t n;
-    err_t err =
-        memchr(saved->path, 0, sizeof saved->path) ? tree_find_node(saved->path, E_NO_ENTRY, &n) : E_BAD_MESSAGE;
-    if (err)
-        return err;
+    if (!memchr(saved->path, 0, sizeof saved->path))
+        return E_BAD_MESSAGE;
+    TRY(tree_find_node(saved->path, E_NO_ENTRY, &n));
     struct memfs_node *node = &memfs.nodes[n], *content = &memfs.nodes[memfs_content(&memfs, n)];
     if (user && content->user != user)
         return E_ACCESS;
@@ -200,7 +202,8 @@ static err_t load_node(const struct request *r, uint64_t task, const struct save
     if (node->next == MEMFS_NONE &&
         (node->previous == MEMFS_NONE || memfs.nodes[node->previous].sequence < saved->sequence))
         node->sequence = saved->sequence;
-    memfs.sequence = memfs.sequence > node->sequence ? memfs.sequence : node->sequence + 1;
+    if (memfs.sequence <= node->sequence)
+        memfs.sequence = node->sequence + 1;
     return E_OK;
 }
 

@@ -4,6 +4,7 @@
 #include "memory/memory.h"
 #include "paths/paths.h"
 
+#include <base/try.h>
 #include <os/syscall.h>
 
 #define LEAST_BYTES      (4u << 20) /* /tmp still works on a node that is fully reserved */
@@ -18,9 +19,9 @@ err_t tasks_find_directory(const char *text, uint32_t *dir_out)
 err_t tasks_reserve(struct request *r, const struct names_reserve_in *in, struct names_reserve_out *out)
 {
     uint32_t dir;
-    err_t err = in->bytes / PAGE_BYTES > UINT32_MAX ? E_RANGE : tasks_find_directory(in->path, &dir);
-    if (err)
-        return err;
+    if (in->bytes / PAGE_BYTES > UINT32_MAX)
+        return E_RANGE;
+    TRY(tasks_find_directory(in->path, &dir));
     /* The files of the boot bundle are in memory too. */
     const uint64_t node_bytes =
         in->node_bytes > name_space.bundle->bytes ? in->node_bytes - name_space.bundle->bytes : 0;
@@ -74,30 +75,31 @@ static err_t copy_contents(uint32_t from, uint32_t to)
 {
     const uint64_t now_ns = memfs.nodes[to].modified_ns;
     uint32_t count, written;
-    for (uint64_t at = 0; (count = memfs_read(&memfs, from, at, names_bulk, sizeof names_bulk)); at += count)
+    for (uint64_t at = 0;; at += count) {
+        count = memfs_read(&memfs, from, at, names_bulk, sizeof names_bulk);
+        if (!count)
+            break;
         if (memfs_write(&memfs, to, at, names_bulk, count, now_ns, &written) || written < count)
             return E_FULL;
+    }
     return E_OK;
 }
 
 err_t tasks_clone(struct request *r, const struct names_clone_in *in, struct names_clone_out *out)
 {
     uint32_t from, to;
-    err_t err = tree_find_node(in->from, E_INVALID, &from);
-    if (err)
-        return err;
+    TRY(tree_find_node(in->from, E_INVALID, &from));
     from = memfs_content(&memfs, from);
     struct memfs_node *source = &memfs.nodes[from];
-    err = source->kind == FILE_REGULAR && !source->blocks ? tree_create(in->to, FILE_REGULAR, source->mode, &to)
-                                                          : E_INVALID;
-    if (err)
-        return err;
+    if (source->kind != FILE_REGULAR || source->blocks)
+        return E_INVALID;
+    TRY(tree_create(in->to, FILE_REGULAR, source->mode, &to));
     struct memfs_node *copy = &memfs.nodes[to];
     memfs_set_owner(&memfs, to, source->user);
     copy->group = source->group;
     if (source->bytes > COPIED_BYTES_MAX && mapping_clone(source, copy))
         return E_OK;
-    err = copy_contents(from, to);
+    err_t err = copy_contents(from, to);
     if (err)
         memfs_unlink(&memfs, to, copy->modified_ns);
     return err;

@@ -103,7 +103,7 @@ static void placing_thread(void *unused)
     for (client_enter();;) {
         struct batch *b;
         idle_placers++;
-        while (!(b = next_to_place()))
+        for (b = next_to_place(); !b; b = next_to_place())
             (void)client_wait(&has_work);
         idle_placers--;
         list_remove(&b->in_queue);
@@ -219,7 +219,12 @@ err_t appends_add(struct opened *o, const void *from, uint32_t bytes)
     if (!bytes)
         return E_OK;
     TRY(await_capacity(node, o->who, bytes));
-    if (node->batch ? !reserve(node->batch, node->batch->bytes + bytes) : !begin_batch(node, o->who, bytes))
+    bool failed;
+    if (node->batch)
+        failed = !reserve(node->batch, node->batch->bytes + bytes);
+    else
+        failed = !begin_batch(node, o->who, bytes);
+    if (failed)
         return E_NO_MEMORY;
     struct batch *b = node->batch;
     memcpy(b->data + b->bytes, from, bytes);

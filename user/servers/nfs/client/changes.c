@@ -87,8 +87,11 @@ static err_t call_to_make(struct name name, const struct identity *who, const st
     struct node *node = NULL;
     if (ok->obj.handle_follows == TRUE && ok->obj_attributes.attributes_follow == TRUE)
         node = node_find(&ok->obj.post_op_fh3_u.handle, &ok->obj_attributes.post_op_attr_u.attributes, call->number);
-    if (!node)
-        return node_out ? names_ask_server(name.directory, name.text, who, node_out) : E_OK;
+    if (!node) {
+        if (node_out)
+            return names_ask_server(name.directory, name.text, who, node_out);
+        return E_OK;
+    }
     names_note(name.directory, name.text, node, changes);
     if (node_out)
         *node_out = node;
@@ -132,7 +135,9 @@ static err_t create_exclusively(struct name name, const struct identity *who, ui
 err_t changes_create(struct name name, const struct identity *who, uint32_t mode, bool is_exclusive,
                      struct node **node_out)
 {
-    const err_t err = is_exclusive ? create_exclusively(name, who, mode, node_out) : E_NOT_SUPPORTED;
+    err_t err = E_NOT_SUPPORTED;
+    if (is_exclusive)
+        err = create_exclusively(name, who, mode, node_out);
     if (err != E_NOT_SUPPORTED)
         return err;
     CREATE3args arguments = {place_of(name), {GUARDED, {.g_obj_attributes = with_mode(mode)}}};

@@ -59,7 +59,9 @@ static err_t ask(struct listing *l, struct node *directory, const struct identit
         memcpy(plus.cookieverf, l->verifier, sizeof l->verifier);
         memcpy(plain.cookieverf, l->verifier, sizeof l->verifier);
     }
-    const err_t err = lacks_plus ? E_NOT_SUPPORTED : node_call(directory, who, &nfs_READDIRPLUS, &plus, call, head);
+    err_t err = E_NOT_SUPPORTED;
+    if (!lacks_plus)
+        err = node_call(directory, who, &nfs_READDIRPLUS, &plus, call, head);
     if (err != E_NOT_SUPPORTED)
         return err;
     lacks_plus = true;

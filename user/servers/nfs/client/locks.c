@@ -235,8 +235,11 @@ static void recover(struct locks *l)
         list_for_each(item, &l->held)
         {
             struct held *h = held_of(item);
-            if (!h->is_lost && (h->is_lost = !confirm(l->node, h)))
-                host_warn("the NFS server has lost a lock; reads and writes of its holder now fail");
+            if (!h->is_lost) {
+                h->is_lost = !confirm(l->node, h);
+                if (h->is_lost)
+                    host_warn("the NFS server has lost a lock; reads and writes of its holder now fail");
+            }
         }
     }
     l->is_recovering = false;
@@ -273,7 +276,7 @@ static void keeping_thread(void *unused)
             (void)ping();
             checked_ns = host_now();
         }
-        for (struct locks *l; (l = first_unconfirmed());) {
+        for (struct locks *l = first_unconfirmed(); l; l = first_unconfirmed()) {
             l->visitors++;
             (void)gate_enter(&l->gate);
             recover(l);
@@ -314,7 +317,8 @@ static err_t visit(struct node *node)
     TRY(find_manager());
     struct locks *l = node->locks;
     if (!l) {
-        if (!(l = node->locks = malloc(sizeof *l)))
+        l = node->locks = malloc(sizeof *l);
+        if (!l)
             return E_FULL;
         *l = (struct locks){.node = node_hold(node)};
         list_init(&l->held);
@@ -367,12 +371,15 @@ static err_t try_to_set(struct locks *l, struct held wanted, bool may_be_left, u
     if (status == NLM4_DENIED && may_be_left) {
         if (find_conflict(l, &wanted, &holder, &has_released) == NLM4_DENIED)
             *rival = holder.svid;
-        status = has_released ? call_lock(l->node, &wanted, false) : status;
+        if (has_released)
+            status = call_lock(l->node, &wanted, false);
     }
     if (status != NLM4_GRANTED && (wanted.lock.type != FILE_UNLOCKED || status != NLM4_STALE_FH)) {
         free(copy);
         free(spare);
-        return status == NLM4_DENIED_GRACE_PERIOD ? E_BUSY : error_of(status);
+        if (status == NLM4_DENIED_GRACE_PERIOD)
+            return E_BUSY;
+        return error_of(status);
     }
     if (list_empty(&l->held))
         l->connection = manager.connections;
@@ -454,12 +461,14 @@ err_t locks_set(struct opened *file, struct vfs_lock lock, bool waits)
 static err_t test(struct locks *l, struct held wanted, struct vfs_lock *conflict)
 {
     nlm4_holder holder;
-    nlmstat4 status;
     recover(l);
     TRY(choose_id(l, &wanted));
-    if ((status = find_conflict(l, &wanted, &holder, &(bool){false})) != NLM4_DENIED) {
+    const nlmstat4 status = find_conflict(l, &wanted, &holder, &(bool){false});
+    if (status != NLM4_DENIED) {
         conflict->type = FILE_UNLOCKED;
-        return status == NLM4_DENIED_GRACE_PERIOD ? E_BUSY : error_of(status);
+        if (status == NLM4_DENIED_GRACE_PERIOD)
+            return E_BUSY;
+        return error_of(status);
     }
     const struct held *local = held_with_id(l, holder.svid);
     *conflict = (struct vfs_lock){.owner = local ? local->lock.owner : 0,
@@ -475,10 +484,13 @@ err_t locks_test(struct opened *file, struct vfs_lock *lock)
     TRY(file->node->attributes.type == NF3REG ? visit(file->node) : E_FULL);
     struct locks *l = file->node->locks;
     err_t err;
-    while (!(err = gate_enter(&l->gate))) {
+    for (err = gate_enter(&l->gate); !err; err = gate_enter(&l->gate)) {
         err = test(l, wanted, lock);
         gate_leave(&l->gate);
-        if (err != E_BUSY || (err = client_pause(&never, SECOND)))
+        if (err != E_BUSY)
+            break;
+        err = client_pause(&never, SECOND);
+        if (err)
             break;
     }
     leave(l);
@@ -488,7 +500,9 @@ err_t locks_test(struct opened *file, struct vfs_lock *lock)
 static err_t release_unless_held(struct locks *l, const struct identity *who, uint32_t id)
 {
     TRY(gate_enter(&l->gate));
-    const err_t err = held_with_id(l, id) ? E_BUSY : error_of(release_left(l, who, id));
+    err_t err = E_BUSY;
+    if (!held_with_id(l, id))
+        err = error_of(release_left(l, who, id));
     gate_leave(&l->gate);
     return err;
 }
@@ -503,7 +517,9 @@ err_t locks_release_left(const nfs_fh3 *handle, const struct identity *who, uint
     TRY(rpc_call(&the_mount.link, &text, &call, &result));
     TRY(error_of_status(result.status));
     struct node *node = node_find(handle, &result.GETATTR3res_u.resok.obj_attributes, call->number);
-    err_t err = node ? visit(node) : E_NO_MEMORY;
+    err_t err = E_NO_MEMORY;
+    if (node)
+        err = visit(node);
     if (!err) {
         err = release_unless_held(node->locks, who, owner);
         leave(node->locks);
@@ -552,7 +568,7 @@ void locks_close(struct opened *file)
     l->visitors++;
     (void)gate_enter(&l->gate);
     (void)writes_flush(l->node);
-    for (struct held *h; (h = held_through(file, false));) {
+    for (struct held *h = held_through(file, false); h; h = held_through(file, false)) {
         struct held unlock = *h;
         unlock.lock.type = FILE_UNLOCKED;
         while (call_lock(l->node, &unlock, false) == NLM4_DENIED_GRACE_PERIOD)

@@ -62,9 +62,13 @@ static err_t ask(struct attempt *a, const struct procedure *procedure, void *arg
     const struct call_text text = {.procedure = procedure, .arguments = arguments, .who = &root_identity};
     exchange_end(e);
     err_t err = exchange_call(program, &text, e, result);
+    if (!err && *(nfsstat3 *)result == NFS3ERR_JUKEBOX)
+        err = E_UNREACHABLE;
     if (!err)
-        err = *(nfsstat3 *)result == NFS3ERR_JUKEBOX ? E_UNREACHABLE : error_of_status(*(nfsstat3 *)result);
-    return err ? explain(a, program, err) : E_OK;
+        err = error_of_status(*(nfsstat3 *)result);
+    if (err)
+        return explain(a, program, err);
+    return E_OK;
 }
 
 /* Without the mutex. */
@@ -86,7 +90,9 @@ static err_t ask_server(struct attempt *a)
     TRY(ask(a, &nfs_FSINFO, &(FSINFO3args){a->root}, &a->limits));
     TRY(ask(a, &nfs_GETATTR, &(GETATTR3args){a->root}, &a->attributes));
     const bool is_directory = a->attributes.GETATTR3res_u.resok.obj_attributes.type == NF3DIR;
-    return is_directory ? E_OK : explain(a, &nfs_program, E_NOT_DIRECTORY);
+    if (is_directory)
+        return E_OK;
+    return explain(a, &nfs_program, E_NOT_DIRECTORY);
 }
 
 static uint32_t transfer_bytes(uint32_t most)

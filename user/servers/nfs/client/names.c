@@ -174,7 +174,8 @@ err_t names_ask_server(struct node *directory, const char *name, const struct id
         TRY(error_of_status(described.status));
         attributes = &described.GETATTR3res_u.resok.obj_attributes;
     }
-    if (!(*node_out = node_find(&ok->object, attributes, call->number)))
+    *node_out = node_find(&ok->object, attributes, call->number);
+    if (!*node_out)
         return E_NO_MEMORY;
     names_note(directory, name, *node_out, version == directory->version ? changes : UINT64_MAX);
     return E_OK;

@@ -279,7 +279,9 @@ err_t node_fetch_attributes(struct node *node, const struct identity *who)
 
 err_t node_refresh(struct node *node, const struct identity *who)
 {
-    return node_is_fresh(node) ? E_OK : node_fetch_attributes(node, who);
+    if (node_is_fresh(node))
+        return E_OK;
+    return node_fetch_attributes(node, who);
 }
 
 /* The user's slot, or else the one that ends first. */

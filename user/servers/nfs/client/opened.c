@@ -64,7 +64,7 @@ void opened_release(struct opened *o)
 
 void opened_end_all(void)
 {
-    for (struct hash_link *link; (link = hash_after(&files, NULL));) {
+    for (struct hash_link *link = hash_after(&files, NULL); link; link = hash_after(&files, NULL)) {
         struct opened *o = container_of(link, struct opened, by_id);
         o->references++; /* a request may still use it, so it is never freed */
         hash_remove(&files, link);
@@ -147,7 +147,9 @@ static err_t write_at(struct opened *o, uint64_t offset, const void *from, uint3
         o->position = offset + *count_out;
     if (o->flags & OPEN_DIRECT)
         TRY(writes_commit(node));
-    return o->flags & OPEN_DIRECT ? take_error(node, &o->errors_at_write) : E_OK;
+    if (o->flags & OPEN_DIRECT)
+        return take_error(node, &o->errors_at_write);
+    return E_OK;
 }
 
 err_t opened_write(struct opened *o, uint64_t offset, const void *from, uint32_t bytes, uint32_t *count_out)

@@ -57,7 +57,7 @@ static struct orphan *first_unused(const struct node *directory)
 
 err_t orphans_remove_unused(const struct node *directory)
 {
-    for (struct orphan *o; (o = first_unused(directory));) {
+    for (struct orphan *o = first_unused(directory); o; o = first_unused(directory)) {
         if (o->is_busy) {
             TRY(client_wait(&has_changed));
             continue;
@@ -115,8 +115,11 @@ err_t orphans_adopt(struct name name, struct node *node, const struct identity *
     if (node_is_directory(node))
         return orphans_remove_unused(node);
     host_drop_unmapped(node);
-    if (node->attributes.type != NF3REG || !node->uses)
-        return node->orphan ? E_OK : writes_flush(node);
+    if (node->attributes.type != NF3REG || !node->uses) {
+        if (node->orphan)
+            return E_OK;
+        return writes_flush(node);
+    }
     struct node *present;
     TRY(names_ask_server(name.directory, name.text, who, &present));
     const bool is_same = present == node;

@@ -31,7 +31,9 @@ static err_t check_writable(const struct walk *w)
 /* No lookup follows a last ".", but it needs the same permission. */
 static err_t check_ending(struct walk *w, const struct vfs_place *p)
 {
-    return p->ending == VFS_ENDS_IN_DOT ? node_permits(node_at(p), w->client.who, ACCESS3_LOOKUP) : E_OK;
+    if (p->ending == VFS_ENDS_IN_DOT)
+        return node_permits(node_at(p), w->client.who, ACCESS3_LOOKUP);
+    return E_OK;
 }
 
 static uint32_t access_for(const struct node *node, uint32_t wanted)
@@ -57,7 +59,9 @@ static err_t open_existing(struct walk *w, struct node *node, uint32_t flags)
     const uint32_t wanted = (writes ? MAY_WRITE : 0) | (flags & OPEN_READ || !writes ? MAY_READ : 0);
     TRY(node_permits(node, w->client.who, access_for(node, wanted)));
     TRY(node_refresh(node, w->client.who));
-    return flags & OPEN_TRUNCATE ? changes_set_attributes(node, w->client.who, &(sattr3){.size = {TRUE, {0}}}) : E_OK;
+    if (flags & OPEN_TRUNCATE)
+        return changes_set_attributes(node, w->client.who, &(sattr3){.size = {TRUE, {0}}});
+    return E_OK;
 }
 
 static err_t create(struct walk *w, const struct vfs_place *p, uint32_t flags, struct node **node_out)
@@ -143,7 +147,9 @@ static err_t try_read_link(struct walk *w, const struct vfs_path *path, char tar
 {
     struct node *node;
     TRY(try_find(w, path, &node));
-    return node->attributes.type == NF3LNK ? walk_read_link(w, node, target_out) : E_INVALID;
+    if (node->attributes.type != NF3LNK)
+        return E_INVALID;
+    return walk_read_link(w, node, target_out);
 }
 
 err_t paths_read_link(struct walk *w, const struct vfs_path *path, char target_out[VFS_TARGET_BYTES]){
@@ -179,7 +185,9 @@ static err_t try_remove(struct walk *w, const struct vfs_path *path, bool is_dir
     TRY(vfs_remove(&v, path, is_directory, &p));
     TRY(check_writable(w));
     TRY(orphans_adopt(name_at(&p), node_at(&p), w->client.who, &is_renamed));
-    return is_renamed ? E_OK : changes_remove(name_at(&p), node_at(&p), w->client.who);
+    if (is_renamed)
+        return E_OK;
+    return changes_remove(name_at(&p), node_at(&p), w->client.who);
 }
 
 err_t paths_remove(struct walk *w, const struct vfs_path *path, bool is_directory)
@@ -195,12 +203,16 @@ static err_t try_rename(struct walk *w, const struct vfs_path *from, const struc
     bool is_renamed = false;
     TRY(vfs_rename(&v, from, to, flags, &pair));
     TRY(check_writable(w));
-    if (flags || pair.is_same)
-        return flags ? E_INVALID : E_OK;
+    if (flags)
+        return E_INVALID;
+    if (pair.is_same)
+        return E_OK;
     struct node *node = node_at(&pair.from), *replaced = pair.to.exists ? node_at(&pair.to) : NULL;
     if (node->orphan)
         return E_BUSY;
-    err_t err = replaced ? orphans_adopt(name_at(&pair.to), replaced, w->client.who, &is_renamed) : E_OK;
+    err_t err = E_OK;
+    if (replaced)
+        err = orphans_adopt(name_at(&pair.to), replaced, w->client.who, &is_renamed);
     if (err && err != E_NO_ENTRY)
         return err;
     err = changes_rename(name_at(&pair.from), node, name_at(&pair.to), is_renamed ? NULL : replaced, w->client.who);

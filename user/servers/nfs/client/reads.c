@@ -64,7 +64,8 @@ struct pages *reads_pages(struct node *node)
             reads_drop_pages(oldest);
     }
     if (!node->pages) {
-        if (!(node->pages = host_pages_create(node)))
+        node->pages = host_pages_create(node);
+        if (!node->pages)
             return NULL;
         cached_count++;
     }
@@ -146,7 +147,8 @@ static err_t take_reply(const struct fetch *f, const READ3resok *ok, const struc
     const uint64_t left = node->bytes - smaller(f->offset, node->bytes);
     *out = (struct fetched){ok->data.data_val, (uint32_t)smaller(ok->eof ? f->bytes : count, left), NULL};
     if (out->bytes > count) {
-        if (!(out->allocated = calloc(1, out->bytes)))
+        out->allocated = calloc(1, out->bytes);
+        if (!out->allocated)
             return E_NO_MEMORY;
         out->at = memcpy(out->allocated, ok->data.data_val, count);
     }

@@ -54,8 +54,11 @@ static err_t check_caller(void)
 
 err_t client_wait(pthread_cond_t *event)
 {
-    if (current)
-        return times_out(event, SECOND) ? check_caller() : E_OK;
+    if (current) {
+        if (times_out(event, SECOND))
+            return check_caller();
+        return E_OK;
+    }
     client_will_block();
     pthread_cond_wait(event, &mutex);
     return E_OK;

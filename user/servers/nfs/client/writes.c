@@ -328,7 +328,10 @@ err_t writes_commit_all(void)
 static struct writes *writes_of(struct node *node, const struct identity *who)
 {
     struct writes *w = node->writes;
-    if (w || !(w = malloc(sizeof *w)))
+    if (w)
+        return w;
+    w = malloc(sizeof *w);
+    if (!w)
         return w;
     *w = (struct writes){.node = node_hold(node), .who = who, .hurried_ns = host_now()};
     list_init(&w->extents);

@@ -157,7 +157,8 @@ static void become_receiver(struct server *server)
 static err_t dispatch_for_file(const struct service *service, struct request *r)
 {
     struct worker *w = worker_of(r);
-    if (!(w->file = opened_hold(r->badge)))
+    w->file = opened_hold(r->badge);
+    if (!w->file)
         return E_BAD_HANDLE;
     const err_t err = vfs_dispatch(service, r);
     opened_release(w->file);
@@ -186,7 +187,9 @@ static err_t dispatch_to(const struct service *service, struct request *r)
         return service->dispatch(service->handlers, r);
     if (is_removed)
         return E_IO;
-    return is_file ? dispatch_for_file(service, r) : dispatch_for_path(service, r);
+    if (is_file)
+        return dispatch_for_file(service, r);
+    return dispatch_for_path(service, r);
 }
 
 static err_t dispatch(const void *service, struct request *r)

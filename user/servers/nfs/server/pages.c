@@ -102,7 +102,8 @@ bool host_pages_take_stores(struct pages *p, uint64_t *offset, uint64_t *end)
 
 void host_pages_release(struct pages *p, uint64_t offset)
 {
-    p->node->pins += os_cache_unpin(p->cache.memory, offset) == E_BUSY;
+    if (os_cache_unpin(p->cache.memory, offset) == E_BUSY)
+        p->node->pins++;
 }
 
 /* ---- the table ---- */
@@ -177,8 +178,10 @@ static err_t load_sealed(struct pages *p, uint64_t offset)
     if (!err)
         err = reads_copy(p->node, p->who, &p->reader, start, data, (uint32_t)smaller(FAULT_BYTES, p->bytes - start),
                          &count);
+    if (!err && start + count <= offset)
+        err = E_RANGE;
     if (!err)
-        err = start + count > offset ? os_cache_supply(p->cache.memory, start, data, count, false) : E_RANGE;
+        err = os_cache_supply(p->cache.memory, start, data, count, false);
     free(data);
     return err;
 }
@@ -232,7 +235,9 @@ static err_t start_pager(void)
     static struct fault_loop loop = {.serve = serve_fault, .start_thread = start_fault_thread};
     static bool is_tended;
     is_tended = is_tended || host_start_thread(tending_thread, NULL);
-    return is_tended ? fault_loop_start(&loop, budget) : E_NO_MEMORY;
+    if (!is_tended)
+        return E_NO_MEMORY;
+    return fault_loop_start(&loop, budget);
 }
 
 /* ---- direct_read.msg ---- */

@@ -68,11 +68,14 @@ static err_t find_client(uint32_t node, uint32_t number, uint64_t deadline, hand
 {
     char name[NET_MOUNTS_ATTACH_NAME_MAX + 1];
     handle_t names;
-    err_t err;
     TRY(cluster_node_service(os_startup_handle(STARTUP_CLUSTER), os_deadline_ms(FIND_MS), node, "names", &names));
-    while (!(err = net_mounts_attach(names, deadline, number, "", &number, name, client_out)) && !*client_out &&
-           os_deadline_ms(0) < deadline)
+    err_t err;
+    for (;;) {
+        err = net_mounts_attach(names, deadline, number, "", &number, name, client_out);
+        if (err || *client_out || os_deadline_ms(0) >= deadline)
+            break;
         usleep(START_PAUSE_US);
+    }
     os_handle_close(names);
     return !err && !*client_out ? E_TIMED_OUT : err;
 }

@@ -125,7 +125,9 @@ static err_t give_path(struct request *r, const char **path_out, uint32_t *bytes
 
 static err_t on_path(struct request *r, const struct file_path_in *in, struct file_path_out *out)
 {
-    return node_is_directory(file_of(r)->node) ? give_path(r, &out->path, &out->path_length) : E_NOT_DIRECTORY;
+    if (!node_is_directory(file_of(r)->node))
+        return E_NOT_DIRECTORY;
+    return give_path(r, &out->path, &out->path_length);
 }
 
 static err_t on_name(struct request *r, const struct file_name_in *in, struct file_name_out *out)

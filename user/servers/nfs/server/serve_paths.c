@@ -95,7 +95,9 @@ err_t directory_walk(struct request *r, struct vfs_path *path, uint64_t top, str
     *stop_out = (struct vfs_stop){.kind = PATH_STOP_END, .head = worker_of(r)->scratch, .rest = path->text};
     stop_out->head[0] = 0;
     TRY(strip_mount(path));
-    return *path->text ? paths_advance(walk_of(r), path, top, stop_out) : E_OK;
+    if (*path->text)
+        return paths_advance(walk_of(r), path, top, stop_out);
+    return E_OK;
 }
 
 err_t directory_handle(struct request *r, uint64_t id, handle_t *handle_out)
@@ -119,7 +121,9 @@ static err_t on_make(struct request *r, const struct directory_make_at_in *in, s
     struct vfs_path path;
     TRY(vfs_check_make(in));
     TRY(path_of(r, in->directory, in->path, false, &path));
-    return in->endpoint ? E_NOT_SUPPORTED : paths_make(walk_of(r), &path, in->kind, in->mode, in->target);
+    if (in->endpoint)
+        return E_NOT_SUPPORTED;
+    return paths_make(walk_of(r), &path, in->kind, in->mode, in->target);
 }
 
 static err_t on_remove(struct request *r, const struct directory_remove_at_in *in, struct directory_remove_at_out *out)
@@ -143,7 +147,9 @@ static err_t on_link(struct request *r, const struct directory_link_at_in *in, s
     TRY(path_of(r, in->from_directory, in->from, in->follow, &from));
     const bool leaves_read_only = worker_of(r)->bind & OPEN_BIND_READ_ONLY;
     TRY(path_of(r, in->to_directory, in->to, false, &to));
-    return leaves_read_only ? E_CROSS_DEVICE : paths_link(walk_of(r), &from, &to);
+    if (leaves_read_only)
+        return E_CROSS_DEVICE;
+    return paths_link(walk_of(r), &from, &to);
 }
 
 static err_t on_link_file(struct request *r, const struct directory_link_file_in *in,

@@ -120,8 +120,12 @@ int host_connect(uint16_t port, uint16_t *source_port)
     if (fd < 0)
         return -errno;
     set_options(fd);
-    int error = source_port ? bind_low_port(fd, source_port) : 0;
-    if (!error && !(error = connect_in_time(fd, port)))
+    int error = 0;
+    if (source_port)
+        error = bind_low_port(fd, source_port);
+    if (!error)
+        error = connect_in_time(fd, port);
+    if (!error)
         return fd;
     if (source_port && error != ECONNREFUSED) /* behind NAT, another node may have that port */
         *source_port = 0;

@@ -23,7 +23,8 @@ static void remember(struct breakpoint added)
 {
     uint32_t of_user = 0;
     for (uint32_t i = 0; i < count; i++)
-        of_user += breakpoints[i].debugger->user == added.debugger->user;
+        if (breakpoints[i].debugger->user == added.debugger->user)
+            of_user++;
     if (count < BREAKPOINTS_MAX && of_user < BREAKPOINTS_OF_USER_MAX)
         breakpoints[count++] = added;
 }

@@ -7,6 +7,7 @@
 #include <abi/core.h>
 #include <base/assert.h>
 #include <base/format.h>
+#include <base/try.h>
 #include <os/log.h>
 #include <os/service.h>
 #include <os/startup.h>
@@ -22,11 +23,9 @@ static err_t prepare_writer(struct preparation *p, const struct child *c)
     uint32_t bytes = sizeof "core", count = 1;
     for (; count <= sizeof ids / sizeof *ids; count++)
         bytes += (uint32_t)base_format(words + bytes, sizeof words - bytes, "%u", ids[count - 1]) + 1;
-    err_t err = words_append(p, words, bytes, count, 0);
-    if (!err)
-        err = os_handle_dup(c->process, rights, &p->handles[STARTUP_EXTRA]);
-    return err ? err
-               : os_handle_dup(os_startup_handle(STARTUP_SYSTEM), rights | RIGHT_LOG, &p->handles[STARTUP_SYSTEM]);
+    TRY(words_append(p, words, bytes, count, 0));
+    TRY(os_handle_dup(c->process, rights, &p->handles[STARTUP_EXTRA]));
+    return os_handle_dup(os_startup_handle(STARTUP_SYSTEM), rights | RIGHT_LOG, &p->handles[STARTUP_SYSTEM]);
 }
 
 static err_t start_writer(struct child *c)

@@ -96,7 +96,8 @@ TRACING_HANDLER(write)
     for (uint32_t bytes; !err && out->count < in->data_length; out->count += bytes) {
         const uint64_t address = in->address + out->count;
         bytes = piece_bytes(address, in->data_length - out->count);
-        if ((err = lent_read(r->reply, out->count, piece, bytes)) || child_write(c, address, piece, bytes, false))
+        err = lent_read(r->reply, out->count, piece, bytes);
+        if (err || child_write(c, address, piece, bytes, false))
             continue;
         if (!in->forced || !child_write_code(examiner_calling(r), c, address, piece, bytes)) {
             out->file = mapped_file(c, address, true, &out->offset);

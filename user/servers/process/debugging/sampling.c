@@ -9,6 +9,7 @@
 #include <abi/paging.h>
 #include <abi/sampling.h>
 #include <base/compare.h>
+#include <base/try.h>
 #include <os/capture.h>
 #include <os/service.h>
 #include <os/startup.h>
@@ -81,15 +82,14 @@ SAMPLING_HANDLER(pause)
 {
     struct child *c;
     handle_t root;
-    err_t err = child_to_read(r, in->pid, &c);
-    if (err || pause_of(c))
-        return err ? err : E_AGAIN;
+    TRY(child_to_read(r, in->pid, &c));
+    if (pause_of(c))
+        return E_AGAIN;
     const struct pause pause = {os_deadline_ms(SAMPLING_PAUSE_MS), c->kernel_serial,
                                 examiner_calling(r)->kernel_serial};
     if (!child_read(c, STARTUP_VA + offsetof(struct startup, handles[STARTUP_ROOT]), &root, sizeof root))
         return E_NOT_FOUND; /* it is ending */
-    if ((err = os_control(c->budget, OP_BUDGET_CPU, 0, SAMPLING_PAUSE_MS * 1000000ull, 0, 0).err))
-        return err;
+    TRY(os_control(c->budget, OP_BUDGET_CPU, 0, SAMPLING_PAUSE_MS * 1000000ull, 0, 0).err);
     pauses[child_index(c)] = pause;
     const struct sys_result copy = os_control(c->process, OP_PROCESS_GRANT, root, RIGHTS_ALL, 1, 0);
     out->root_give = !copy.err;

@@ -11,6 +11,7 @@
 #include "debuggers.h"
 
 #include <base/assert.h>
+#include <base/try.h>
 #include <os/syscall.h>
 
 #define TRACEES_MAX         8192u
@@ -69,7 +70,9 @@ static struct sys_result host_control(const struct child *c, uint32_t id, enum h
 {
     const enum control_op op = (enum control_op)OP_PROCESS_HOST;
     const struct sys_result r = os_control(c->process, op, is_first(id) ? 0 : id, action, number, detail);
-    return r.err == E_NOT_FOUND && is_first(id) ? os_control(c->process, op, c->pid, action, number, detail) : r;
+    if (r.err == E_NOT_FOUND && is_first(id))
+        return os_control(c->process, op, c->pid, action, number, detail);
+    return r;
 }
 
 static struct tracing_check_out take_news(struct tracee *t)
@@ -167,7 +170,10 @@ static bool is_meant(const struct tracee *t, int64_t which)
 {
     if (which > 0 || t->process == t->tracer)
         return t->id == which;
-    return which == -1 || (t->process ? t->process->group : t->group) == (which ? -which : t->tracer->group);
+    if (which == -1)
+        return true;
+    const uint32_t group = t->process ? t->process->group : t->group;
+    return group == (which ? -which : t->tracer->group);
 }
 
 err_t tracees_collect(const struct child *tracer, const struct process_wait_in *in, struct process_wait_out *out,
@@ -243,8 +249,10 @@ enum trace_part child_part_in_trace(const struct child *c)
 {
     for_each_tracee(t)
     {
-        if (t->process == c || t->tracer == c)
-            return t->process == c ? IS_TRACEE : IS_TRACER;
+        if (t->process == c)
+            return IS_TRACEE;
+        if (t->tracer == c)
+            return IS_TRACER;
     }
     return IS_UNINVOLVED;
 }
@@ -258,8 +266,10 @@ static err_t add(struct child *tracer, struct child *c, uint32_t id, uint32_t se
     if (tracee_in(c, id))
         return E_NOT_PERMITTED;
     for (struct tracee *t = tracees; t < end; t++) {
-        vacant = t->tracer || vacant < t ? vacant : t;
-        of_user += t->tracer && t->tracer->user == tracer->user;
+        if (!t->tracer && vacant == end)
+            vacant = t;
+        if (t->tracer && t->tracer->user == tracer->user)
+            of_user++;
     }
     if (vacant == tracees + TRACEES_MAX || of_user >= TRACEES_OF_USER_MAX || child_is_departing(c))
         return E_AGAIN;
@@ -271,7 +281,8 @@ static err_t add(struct child *tracer, struct child *c, uint32_t id, uint32_t se
                               .settings = settings,
                               .mode = TRACE_RUN,
                               .requests = requests};
-    end += vacant == end;
+    if (vacant == end)
+        end++;
     return E_OK;
 }
 
@@ -280,7 +291,9 @@ static TRACING_HANDLER(attach)
     struct child *c;
     const err_t err = child_to_examine(r, in->thread, &c);
     const uint32_t requests = in->settings & TRACE_SEIZED ? 0 : TRACE_WANTS_STOP;
-    return err ? err : add(examiner_calling(r), c, in->thread, in->settings, requests);
+    if (err)
+        return err;
+    return add(examiner_calling(r), c, in->thread, in->settings, requests);
 }
 
 static TRACING_HANDLER(offer)
@@ -419,9 +432,9 @@ static TRACING_HANDLER(record)
 static TRACING_HANDLER(amend)
 {
     struct tracee *t;
-    const err_t err = find_own(r, in->thread, true, &t);
-    if (err || in->record_length > t->record.bytes)
-        return err ? err : E_INVALID;
+    TRY(find_own(r, in->thread, true, &t));
+    if (in->record_length > t->record.bytes)
+        return E_INVALID;
     return child_write(t->process, t->record.address, in->record, in->record_length, false) ? E_OK : E_NOT_FOUND;
 }
 
@@ -437,9 +450,9 @@ static TRACING_HANDLER(configure)
 static TRACING_HANDLER(resume)
 {
     struct tracee *t;
-    const err_t err = find_own(r, in->thread, true, &t);
-    if (err || in->signal >= SIGNAL_COUNT || in->mode > TRACE_LISTEN)
-        return err ? err : E_IO;
+    TRY(find_own(r, in->thread, true, &t));
+    if (in->signal >= SIGNAL_COUNT || in->mode > TRACE_LISTEN)
+        return E_IO;
     if (in->mode == TRACE_DETACH && (t->requests & TRACE_WANTS_STOP))
         child_signal(t->process, SIGNAL_STOP, 0);
     resume(t, in->mode, in->signal);
@@ -453,9 +466,9 @@ static TRACING_HANDLER(resume)
 static TRACING_HANDLER(interrupt)
 {
     struct tracee *t;
-    const err_t err = find_own(r, in->thread, false, &t);
-    if (err || !(t->settings & TRACE_SEIZED))
-        return err ? err : E_IO;
+    TRY(find_own(r, in->thread, false, &t));
+    if (!(t->settings & TRACE_SEIZED))
+        return E_IO;
     summon(t, TRACE_WANTS_INTERRUPT);
     return E_OK;
 }
@@ -506,10 +519,14 @@ static TRACING_HANDLER(signal)
     const struct child *c = child_shown(r, in->pid);
     if (in->number >= SIGNAL_COUNT || in->number == SIGNAL_CANCEL)
         return E_INVALID;
-    if (!c || !caller_may_send(r, c, in->number))
-        return c ? E_NOT_PERMITTED : E_NOT_FOUND;
-    if (!in->number || child_is_departing(c))
-        return in->number ? E_AGAIN : E_OK;
+    if (!c)
+        return E_NOT_FOUND;
+    if (!caller_may_send(r, c, in->number))
+        return E_NOT_PERMITTED;
+    if (!in->number)
+        return E_OK;
+    if (child_is_departing(c))
+        return E_AGAIN;
     struct tracee *t = tracee_in(c, in->thread);
     if (in->number == SIGNAL_STOP && t && t->tracer == examiner_calling(r)) {
         summon(t, TRACE_WANTS_STOP);

@@ -52,8 +52,10 @@ static bool find_old_memory(const struct request *r, const struct process_shared
 err_t serve_shared(struct request *r, const struct process_shared_in *in, struct process_shared_out *out)
 {
     struct shared_file *f = find_or_free(in->device, in->inode);
-    if (r->remote || !f)
-        return r->remote ? E_NODE_BOUND : E_FULL;
+    if (r->remote)
+        return E_NODE_BOUND;
+    if (!f)
+        return E_FULL;
     if (f->tokens && f->user != caller_user(r))
         return E_ACCESS;
     err_t err = mint_token(f, &out->token);

@@ -3,6 +3,7 @@
 #include "process.h"
 
 #include <abi/paging.h>
+#include <base/try.h>
 #include <idl/file.h>
 #include <os/log.h>
 #include <os/replica.h>
@@ -24,8 +25,8 @@ static err_t save_page(const struct write_back *w, uint64_t offset, uint32_t byt
         err = os_memory_rw(w->memory, twin_offset, twin, bytes, IPC_LEND_IN, &done);
     if (err || memcmp(page, twin, bytes) == 0)
         return err;
-    err = os_replica_write(w->file, os_deadline_ms(CALL_MS), offset, page, twin, bytes);
-    return err ? err : os_memory_rw(w->memory, twin_offset, page, bytes, IPC_LEND_OUT, &done);
+    TRY(os_replica_write(w->file, os_deadline_ms(CALL_MS), offset, page, twin, bytes));
+    return os_memory_rw(w->memory, twin_offset, page, bytes, IPC_LEND_OUT, &done);
 }
 
 static void finish(const struct write_back *w, err_t err)

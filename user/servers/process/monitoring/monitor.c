@@ -51,7 +51,8 @@ struct child *child_of_thread(const struct request *r, uint32_t id)
             continue;
         if (caller && c->user == caller->user && c->home == caller->home)
             return c;
-        found = !found || c->user == caller_user(r) ? c : found;
+        if (!found || c->user == caller_user(r))
+            found = c;
     }
     return found;
 }
@@ -208,7 +209,9 @@ err_t serve_details(struct request *r, const struct process_details_in *in, stru
     out->details_length = sizeof details;
     if (c)
         describe(r, c, &details);
-    return c ? E_OK : describe_server(in->pid, &details);
+    if (c)
+        return E_OK;
+    return describe_server(in->pid, &details);
 }
 
 err_t serve_switches(struct request *r, const struct process_switches_in *in, struct process_switches_out *out)

@@ -7,6 +7,7 @@
 #include <abi/known_paths.h>
 #include <abi/open_files.h>
 #include <abi/paging.h>
+#include <base/try.h>
 #include <os/syscall.h>
 #include <string.h>
 
@@ -84,9 +85,7 @@ err_t serve_descriptor(struct request *r, const struct process_descriptor_in *in
     struct shown_files files;
     struct shown_descriptor d, after;
     struct shown_file file;
-    const err_t err = find_files(r, in->pid, &c, &files);
-    if (err)
-        return err;
+    TRY(find_files(r, in->pid, &c, &files));
     out->number = in->least;
     if (!next_descriptor(c, &files, &out->number, &d) || !child_read(c, d.file, &file, sizeof file))
         return E_NO_ENTRY;
@@ -97,7 +96,9 @@ err_t serve_descriptor(struct request *r, const struct process_descriptor_in *in
     if (!child_read(c, files.descriptors + out->number * sizeof d, &after, sizeof after) || after.file != d.file)
         return E_NO_ENTRY; /* it was closed, so `file` may be anything */
     out->file_give = true;
-    return file.handle ? copy_handle(c, file.handle, &out->file) : E_OK;
+    if (file.handle)
+        return copy_handle(c, file.handle, &out->file);
+    return E_OK;
 }
 
 err_t serve_known_descriptor(struct request *r, const struct process_known_descriptor_in *in,
@@ -128,9 +129,9 @@ err_t serve_directory(struct request *r, const struct process_directory_in *in, 
     struct startup startup;
     if (in->slot != STARTUP_DIRECTORY && in->slot != STARTUP_TOP && in->slot != STARTUP_ROOT)
         return E_INVALID;
-    const err_t err = find_files(r, in->pid, &c, &files);
-    if (err || !child_read(c, STARTUP_VA, &startup, sizeof startup))
-        return err ? err : E_NOT_FOUND;
+    TRY(find_files(r, in->pid, &c, &files));
+    if (!child_read(c, STARTUP_VA, &startup, sizeof startup))
+        return E_NOT_FOUND;
     if (!startup.handles[in->slot] || (in->slot == STARTUP_TOP && !(startup.fd_mask & STARTUP_HAS_TOP)))
         return E_OK;
     out->directory_give = true;
@@ -183,9 +184,9 @@ err_t serve_region(struct request *r, const struct process_region_in *in, struct
     struct shown_files files;
     struct shown_mapping m;
     _Static_assert(sizeof region <= PROCESS_REGION_REGION_MAX && sizeof name <= PROCESS_REGION_NAME_MAX, "sizes");
-    const err_t err = find_files(r, in->pid, &c, &files);
-    if (err || os_control(c->process, OP_PROCESS_REGION, in->address, (uint64_t)&region, 0, 0).err)
-        return err ? err : E_NO_ENTRY;
+    TRY(find_files(r, in->pid, &c, &files));
+    if (os_control(c->process, OP_PROCESS_REGION, in->address, (uint64_t)&region, 0, 0).err)
+        return E_NO_ENTRY;
     *out = (struct process_region_out){.region = &region, .region_length = sizeof region, .name = &name};
     if (find_mapping(c, &files, region.start, &m) && child_read(c, m.name, &name, head) &&
         name.path_bytes < sizeof name.path && child_read(c, m.name + head, name.path, name.path_bytes)) {

@@ -30,5 +30,7 @@ err_t serve_affinity(struct request *r, const struct process_affinity_in *in, st
     if (!c || os_control(c->process, OP_PROCESS_CPUS, in->thread, (uint64_t)&mask, false, 0).err)
         return E_NOT_FOUND;
     *out = (struct process_affinity_out){.mask = &mask, .mask_length = sizeof mask};
-    return in->wanted_length ? set_affinity(r, c, in) : E_OK;
+    if (in->wanted_length)
+        return set_affinity(r, c, in);
+    return E_OK;
 }

@@ -144,7 +144,8 @@ static void mark_reported(struct child *c, struct child *parent)
     parent->cpu_ns += c->cpu_ns;
     parent->host_ns += c->host_ns;
     parent->faults += c->faults;
-    parent->peak_bytes = c->peak_bytes > parent->peak_bytes ? c->peak_bytes : parent->peak_bytes;
+    if (c->peak_bytes > parent->peak_bytes)
+        parent->peak_bytes = c->peak_bytes;
     c->parent = 0;
     child_forget_if_unwanted(c);
 }
@@ -217,10 +218,14 @@ static err_t collect_or_wait(struct request *r, const struct process_wait_in *in
                              struct ended_usage *usage_out, bool with_usage)
 {
     struct child *parent = child_calling(r);
-    err_t err = parent ? collect(parent, in, out, usage_out) : E_NO_CHILD;
+    err_t err = E_NO_CHILD;
+    if (parent)
+        err = collect(parent, in, out, usage_out);
     if (err != E_AGAIN)
         return err;
-    return in->options & WAIT_POLL ? E_OK : parent_waiter_add(parent, r, in, with_usage);
+    if (in->options & WAIT_POLL)
+        return E_OK;
+    return parent_waiter_add(parent, r, in, with_usage);
 }
 
 err_t serve_wait(struct request *r, const struct process_wait_in *in, struct process_wait_out *out)
@@ -272,9 +277,13 @@ void family_check_stop(struct child *c)
  * this server the chain may be a cycle. */
 static const struct child *find_subreaper(const struct child *c)
 {
-    for (uint32_t steps = 0; steps < server_state.count && (c = child_by_pid(c, c->parent)); steps++)
+    for (uint32_t steps = 0; steps < server_state.count; steps++) {
+        c = child_by_pid(c, c->parent);
+        if (!c)
+            break;
         if (c->subreaper && c->state == CHILD_RUNNING)
             return c;
+    }
     return NULL;
 }
 

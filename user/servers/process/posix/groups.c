@@ -180,11 +180,14 @@ err_t serve_group_signals(struct request *r, const struct process_group_signals_
     struct child *leader = child_by_pid(caller, caller->session);
     if (leader && same_session(leader, caller))
         leader->foreground = in->group;
-    err_t err = signals_of(in->group, caller) ? E_OK : make_signals(in->group, caller);
+    err_t err = E_OK;
+    if (!signals_of(in->group, caller))
+        err = make_signals(in->group, caller);
     out->signals_give = true;
-    return err ? err
-               : os_handle_dup(signals_of(in->group, caller), RIGHT_SIGNAL | RIGHT_DUP | RIGHT_TRANSFER | RIGHT_INFO,
-                               &out->signals);
+    if (err)
+        return err;
+    return os_handle_dup(signals_of(in->group, caller), RIGHT_SIGNAL | RIGHT_DUP | RIGHT_TRANSFER | RIGHT_INFO,
+                         &out->signals);
 }
 
 /* ---- membership ---- */

@@ -31,9 +31,13 @@ err_t serve_nice(struct request *r, const struct process_nice_in *in, struct pro
         if (c->state != CHILD_RUNNING || !is_selected(r, c, in))
             continue;
         os_control(c->process, OP_PROCESS_USAGE, (uint64_t)&usage, false, 0, 0);
-        out->lowest = usage.nice < out->lowest ? usage.nice : out->lowest;
-        const err_t err = in->set ? raise_nice(r, c, usage.nice, in->value) : E_OK;
-        failure = err ? err : failure;
+        if (usage.nice < out->lowest)
+            out->lowest = usage.nice;
+        err_t err = E_OK;
+        if (in->set)
+            err = raise_nice(r, c, usage.nice, in->value);
+        if (err)
+            failure = err;
     }
     return out->lowest == UINT32_MAX ? E_NOT_FOUND : failure;
 }

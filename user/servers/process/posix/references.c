@@ -30,7 +30,9 @@ err_t serve_reference(struct request *r, const struct process_reference_in *in, 
 {
     const struct child *c = child_shown(r, in->pid);
     out->file_give = true;
-    return c ? reference_mint(c, &out->file) : E_NOT_FOUND;
+    if (!c)
+        return E_NOT_FOUND;
+    return reference_mint(c, &out->file);
 }
 
 err_t serve_referent(struct request *r, const struct process_referent_in *in, struct process_referent_out *out)
@@ -65,12 +67,16 @@ static err_t handle_poll(struct request *r, const struct file_poll_in *in, struc
     if (!(r->badge & BADGE_REFERENCE))
         return E_BAD_SYSCALL;
     out->ready = ready_events(r->badge) & in->events;
-    return out->ready ? E_OK : watch_poll(&watchers, r, in);
+    if (out->ready)
+        return E_OK;
+    return watch_poll(&watchers, r, in);
 }
 
 static err_t handle_watch(struct request *r, const struct file_watch_in *in, struct file_watch_out *out)
 {
-    return r->badge & BADGE_REFERENCE ? watch_serve(&watchers, r, in, out) : E_BAD_SYSCALL;
+    if (!(r->badge & BADGE_REFERENCE))
+        return E_BAD_SYSCALL;
+    return watch_serve(&watchers, r, in, out);
 }
 
 static err_t handle_stat(struct request *r, const struct file_stat_in *in, struct file_stat_out *out)

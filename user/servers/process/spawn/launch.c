@@ -32,7 +32,9 @@ static err_t configure(struct request *r, const struct process_launch_in *in, co
             err = give_copy(r, handles[i], (uint32_t)__builtin_ctz(slots));
     if (!err && plan->memory_bytes)
         err = control_handlers.limits(r, &(struct control_limits_in){plan->memory_bytes, PRIORITY_NORMAL}, NULL);
-    return err ? err : control_handlers.tree(r, &tree, NULL);
+    if (err)
+        return err;
+    return control_handlers.tree(r, &tree, NULL);
 }
 
 err_t serve_launch(struct request *r, const struct process_launch_in *in, struct process_launch_out *out)

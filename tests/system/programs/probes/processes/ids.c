@@ -247,8 +247,9 @@ GROUP(root_new_programs)
     become(ALICE);
     for (int i = 0; i < 150; i++) {
         pid_t child;
-        if (!posix_spawn(&child, probe_program, NULL, NULL, (char *[]){"probe", "--exit", "0", NULL}, environ))
-            sent += kill(child, SIGWINCH) == 0 && outcome(child) == 0;
+        if (!posix_spawn(&child, probe_program, NULL, NULL, (char *[]){"probe", "--exit", "0", NULL}, environ) &&
+            kill(child, SIGWINCH) == 0 && outcome(child) == 0)
+            sent++;
     }
     P(sent);
 }

@@ -63,7 +63,9 @@ int slurm_hold(const char *jobs, bool held)
 static err_t hold_for_owner(struct job_summary *job, const char *ranks, void *unused)
 {
     const err_t err = control_ranks_set(control(), job, ranks, JOB_RANK_HOLD, SCHED_HOLD_OWNER);
-    return err == E_CONFLICT && !ranks ? control_job_hold(control(), job, true) : err;
+    if (err != E_CONFLICT || ranks)
+        return err;
+    return control_job_hold(control(), job, true);
 }
 
 int slurm_hold_for_owner(const char *jobs)
@@ -78,8 +80,9 @@ static err_t suspend(struct job_summary *job, const char *ranks, void *context)
         return control_fail(control(), E_CONFLICT, "Job is pending execution");
     if (ranks)
         return control_ranks_set(control(), job, ranks, JOB_RANK_FROZEN, suspends);
-    return suspends ? control_job_suspend(control(), &job->row, (struct control_move){.wait = true})
-                    : control_job_resume(control(), &job->row);
+    if (suspends)
+        return control_job_suspend(control(), &job->row, (struct control_move){.wait = true});
+    return control_job_resume(control(), &job->row);
 }
 
 int slurm_suspend(const char *jobs, bool suspended)
@@ -98,7 +101,9 @@ static err_t requeue(struct job_summary *job, uint32_t rank, void *holds)
         return control_fail(control(), E_CONFLICT, "only a batch job without --no-requeue can be requeued");
     if (*(bool *)holds)
         err = hold(job, rank == ANY_RANK ? NULL : brief_text("%u", rank), holds);
-    return err ? err : control_job_requeue(control(), job, rank);
+    if (err)
+        return err;
+    return control_job_requeue(control(), job, rank);
 }
 
 int slurm_requeue(const char *jobs, bool holds)
@@ -235,7 +240,9 @@ static err_t update(struct job_summary *job, const char *ranks, void *settings)
         slurm_die("the time limit of single elements cannot be removed; give a longer one");
     if (part.given)
         err = control_ranks_update(control(), job, ranks, &part);
-    return !err && whole.given ? control_job_update(control(), job, &whole, true, ".") : err;
+    if (err || !whole.given)
+        return err;
+    return control_job_update(control(), job, &whole, true, ".");
 }
 
 int slurm_update(char **settings)
@@ -246,7 +253,8 @@ int slurm_update(char **settings)
         settings[0] = text_of("JobId=%s", settings[0]);
     }
     for (char **setting = settings; *setting; setting++)
-        jobs = job_in(*setting) ? job_in(*setting) : jobs;
+        if (job_in(*setting))
+            jobs = job_in(*setting);
     if (!jobs && slurm_change_plan(PLAN_UPDATE, settings))
         return 0;
     for (char **setting = settings; *setting; setting++) {

@@ -67,8 +67,12 @@ static err_t cancel(struct target *target, const struct action *action)
     struct job_row *job = &target->job.row;
     if (target->is_part)
         return control_ranks_stop(control(), job, target->ranks, target->count, action->only_pending);
-    const err_t err = action->only_pending ? control_job_refresh(control(), job, 0) : E_OK;
-    return err || (action->only_pending && job->running) ? err : control_job_stop(control(), job);
+    err_t err = E_OK;
+    if (action->only_pending)
+        err = control_job_refresh(control(), job, 0);
+    if (err || (action->only_pending && job->running))
+        return err;
+    return control_job_stop(control(), job);
 }
 
 static struct slurm_outcome change_all(struct slurm_query query, const struct action *action)
@@ -81,8 +85,10 @@ static struct slurm_outcome change_all(struct slurm_query query, const struct ac
         if (err)
             slurm_error("job %llu: %s", (unsigned long long)target->job.row.id,
                         err == E_NO_RIGHT ? "Access/permission denied" : control()->error);
-        outcome.changed += !err;
-        outcome.refused += err != E_OK;
+        if (!err)
+            outcome.changed++;
+        if (err != E_OK)
+            outcome.refused++;
         free(target->ranks);
     }
     free(targets.list);

@@ -52,7 +52,8 @@ static void show_window(const struct job_window_row *window, bool is_one_line)
     const struct node_set set = slurm_window_nodes(window);
     uint32_t nodes = 0, cpus = 0;
     EACH_NODE_OF (node, &set) {
-        nodes += slurm_node(node)->node != 0;
+        if (slurm_node(node)->node != 0)
+            nodes++;
         cpus += slurm_node(node)->millicores / 1000;
     }
     printf("ReservationName=%s StartTime=%s EndTime=%s Duration=%s%s", window->name,
@@ -83,13 +84,21 @@ int slurm_list_reservations(bool has_heading)
 {
     const struct job_window_row *window;
     size_t width = strlen("RESV_NAME");
-    for (uint32_t i = 0; (window = slurm_window(i)); i++)
-        width = strlen(window->name) > width ? strlen(window->name) : width;
+    for (uint32_t i = 0;; i++) {
+        window = slurm_window(i);
+        if (!window)
+            break;
+        if (strlen(window->name) > width)
+            width = strlen(window->name);
+    }
     if (!slurm_window(0))
         puts(NO_RESERVATIONS);
     else if (has_heading)
         printf(LIST_FORMAT, (int)width, "RESV_NAME", "STATE", "START_TIME", "END_TIME", "DURATION", "NODELIST");
-    for (uint32_t i = 0; (window = slurm_window(i)); i++) {
+    for (uint32_t i = 0;; i++) {
+        window = slurm_window(i);
+        if (!window)
+            break;
         const struct node_set nodes = slurm_window_nodes(window);
         printf(LIST_FORMAT, (int)width, window->name, state_of(window), slurm_date(window->start_s, "Unknown"),
                slurm_date(window->end_s, "Unknown"), duration_of(window), slurm_set_list(&nodes));

@@ -54,7 +54,8 @@ static uint32_t change_jobs(struct slurm_query query, struct selection *s, enum 
     if (s->number != SIGKILL && !query.jobs)
         query.states &= 1u << STATE_RUNNING;
     if (s->qos || s->wckey || s->asks) {
-        if ((s->jobs = open_memstream(&chosen, &bytes)))
+        s->jobs = open_memstream(&chosen, &bytes);
+        if (s->jobs)
             slurm_rows_each(&query, list_if_chosen, s);
         if (!s->jobs || fclose(s->jobs) != 0)
             slurm_die("out of memory");
@@ -71,7 +72,9 @@ static void signal_step(const struct slurm_row *row, void *context)
 {
     struct selection *s = context;
     const char *id = brief_text("%s.%u", get_id(row), s->step);
-    const err_t err = is_chosen(s, row, id) ? slurm_step_signal(row, s->step, s->number) : E_OK;
+    err_t err = E_OK;
+    if (is_chosen(s, row, id))
+        err = slurm_step_signal(row, s->step, s->number);
     if (err == E_NO_ENTRY && slurm_is_verbose)
         slurm_error("step %s is not running", id);
     if (!err || err == E_NO_ENTRY)
@@ -174,7 +177,8 @@ int scancel_run(int argc, char **argv)
     if (states)
         query.states &= slurm_read_states(states);
     query.spares_services = !query.jobs;
-    if (!(s.number = signal_name ? slurm_signal_number(signal_name) : SIGKILL))
+    s.number = signal_name ? slurm_signal_number(signal_name) : SIGKILL;
+    if (!s.number)
         slurm_die("Unknown job signal: %s", signal_name);
     const enum job_signal_target target = is_for_script ? JOB_SIGNAL_FIRST : JOB_SIGNAL_CHILDREN;
     uint32_t refused = 0;

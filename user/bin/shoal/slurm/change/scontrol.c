@@ -196,7 +196,8 @@ static void show_partition(const struct slurm_partition *partition)
 {
     uint32_t nodes = 0, cpus = 0;
     EACH_NODE_OF (node, &partition->nodes) {
-        nodes += slurm_node(node)->node != 0;
+        if (slurm_node(node)->node != 0)
+            nodes++;
         cpus += slurm_node(node)->millicores / 1000;
     }
     printf("PartitionName=%s", partition->name);
@@ -266,7 +267,8 @@ static void keep_host(const char *name, void *context)
 static int show_hosts(const char *list, bool compresses)
 {
     struct hosts hosts = {0};
-    list = list ? list : getenv("SLURM_JOB_NODELIST");
+    if (!list)
+        list = getenv("SLURM_JOB_NODELIST");
     if (!list)
         slurm_die("host list is empty");
     if (!slurm_hosts_each(list, compresses ? keep_host : print_host, &hosts))

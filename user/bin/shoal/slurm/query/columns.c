@@ -26,9 +26,11 @@ static int find_field(const struct reading *r, char letter, const char *name)
 static const char *read_width(const char *at, struct slurm_column *column)
 {
     column->is_right = *at == '.';
-    at += *at == '.' || *at == '-';
+    if (*at == '.' || *at == '-')
+        at++;
     column->is_fitted = *at == '#';
-    at += column->is_fitted;
+    if (column->is_fitted)
+        at++;
     for (column->width = 0; *at >= '0' && *at <= '9'; at++)
         column->width = column->width < WIDTH_MAX ? column->width * 10 + *at - '0' : WIDTH_MAX;
     return at;
@@ -39,11 +41,16 @@ static void read_letters(struct reading *r, const char *at)
     for (struct slurm_column column = {.field = -1};; column = (struct slurm_column){.field = -1}) {
         const size_t length = strcspn(at, "%");
         r->columns[r->count - 1].suffix = text_of("%s%.*s", r->columns[r->count - 1].suffix, (int)length, at);
-        if (!*(at += length))
+        at += length;
+        if (!*at)
             return;
         at = read_width(at + 1, &column);
-        if (*at != '%' && (!*at || (column.field = find_field(r, *at, NULL)) < 0))
-            slurm_die("Invalid format specification: %%%.1s", at);
+        if (*at != '%') {
+            if (*at)
+                column.field = find_field(r, *at, NULL);
+            if (!*at || column.field < 0)
+                slurm_die("Invalid format specification: %%%.1s", at);
+        }
         column.suffix = *at++ == '%' ? "%" : "";
         r->columns[r->count++] = column;
     }

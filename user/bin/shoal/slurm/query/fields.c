@@ -28,7 +28,8 @@ static const struct sched_spec *spec_of(const struct slurm_row *row)
     if (id == row->job->summary.row.id)
         return &stored.spec;
     control_spec_free(&stored);
-    if (control_job_spec(control(), id = row->job->summary.row.id, &stored))
+    id = row->job->summary.row.id;
+    if (control_job_spec(control(), id, &stored))
         stored.spec = (struct sched_spec){.items = ""};
     return &stored.spec;
 }
@@ -355,7 +356,9 @@ const char *get_tasks(const struct slurm_row *row)
     const char *noted = sched_spec_note(brief_of(row), "tasks");
     if (!row->step && noted && brief_of(row)->min_nodes) /* the note counts with the minimum */
         return number_text(strtoull(noted, NULL, 10) / brief_of(row)->min_nodes * ranks_of(row));
-    return row->step ? number_text(row->step->tasks) : note_or(row, "tasks", number_text(ranks_of(row)));
+    if (row->step)
+        return number_text(row->step->tasks);
+    return note_or(row, "tasks", number_text(ranks_of(row)));
 }
 
 const char *get_cpus_per_task(const struct slurm_row *row)
@@ -372,7 +375,9 @@ static const char *memory_text(uint64_t bytes)
 {
     char text[SLURM_VALUE_BYTES];
     const uint64_t mib = (bytes + (1u << 20) - 1) >> 20;
-    return slurm_keeps_mib && mib ? brief_text("%sM", number_text(mib)) : brief_text("%s", slurm_size_text(mib, text));
+    if (slurm_keeps_mib && mib)
+        return brief_text("%sM", number_text(mib));
+    return brief_text("%s", slurm_size_text(mib, text));
 }
 
 const char *get_memory(const struct slurm_row *row)

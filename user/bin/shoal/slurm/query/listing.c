@@ -18,7 +18,8 @@ struct slurm_column *listing_read_keys(const char *list, const void *fields, siz
         const char *letter = *item + strspn(*item, "+-#");
         *key = columns_read(brief_text("%%%.1s", letter), false, fields, stride)[1];
         key->is_right = **item == '-';
-        key += key->field >= 0;
+        if (key->field >= 0)
+            key++;
     }
     key->suffix = NULL;
     return keys;
@@ -34,7 +35,9 @@ static void write_line(const struct slurm_listing *listing, FILE *out, const voi
 void listing_add(struct slurm_listing *listing, const void *item)
 {
     const size_t step = 256;
-    if (!listing->out && !(listing->out = open_memstream(&listing->text, &listing->bytes)))
+    if (!listing->out)
+        listing->out = open_memstream(&listing->text, &listing->bytes);
+    if (!listing->out)
         slurm_die("out of memory");
     if (listing->count % step == 0)
         listing->lines = resize(listing->lines, (listing->count + step) * sizeof *listing->lines);
@@ -78,11 +81,12 @@ void listing_iterate(const char *seconds)
 {
     const uint32_t interval_s = number_of("--iterate", seconds, 1, INT32_MAX);
     slurm_flush_warnings();
-    for (pid_t child; (child = fork()); sleep(interval_s)) {
+    for (pid_t child = fork(); child; child = fork()) {
         int status;
         if (child < 0 || waitpid(child, &status, 0) < 0)
             slurm_die("cannot iterate: %s", exec_fork_failure(errno));
         if (status || putchar('\n') == EOF || fflush(stdout) != 0)
             exit(1);
+        sleep(interval_s);
     }
 }

@@ -5,8 +5,11 @@
 
 static const struct report_field *find_field(const char *name, const void *fields, size_t stride)
 {
-    const struct report_field *found = NULL, *field;
-    for (const char *at = fields; (field = (const void *)at)->name; at += stride) {
+    const struct report_field *found = NULL;
+    for (const char *at = fields;; at += stride) {
+        const struct report_field *field = (const void *)at;
+        if (!field->name)
+            break;
         if (strcasecmp(field->name, name) == 0)
             return field;
         if (strncasecmp(field->name, name, strlen(name)) == 0 && (!found || (found->is_empty && !field->is_empty)))

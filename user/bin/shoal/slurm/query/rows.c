@@ -68,7 +68,8 @@ static void set_from_task(struct slurm_row *row, const struct task_row *task, co
     row->node_count = 0;
     if (task->state == TASK_WAITING) {
         row->state = task->cause == TASK_MOVED ? STATE_SUSPENDED : STATE_PENDING;
-        row->restarts -= row->restarts && task->cause == TASK_MOVED;
+        if (row->restarts && task->cause == TASK_MOVED)
+            row->restarts--;
         if (row->state == STATE_SUSPENDED && usage->started_ms)
             row->start_s = usage->started_ms / 1000;
         return;
@@ -174,9 +175,15 @@ static void add_shed_ranks(struct walk *w)
 static void read_tasks(struct walk *w)
 {
     const struct job_summary *job = &w->job.summary;
-    err_t err = job->in_tables ? control_task_usages_each(control(), job->row.id, keep_task, w) : E_NOT_FOUND;
-    if (err == E_NOT_FOUND)
-        err = w->job.is_array ? E_OK : control_tasks_each(control(), job->row.id, keep_past_task, w);
+    err_t err = E_NOT_FOUND;
+    if (job->in_tables)
+        err = control_task_usages_each(control(), job->row.id, keep_task, w);
+    if (err == E_NOT_FOUND) {
+        if (w->job.is_array)
+            err = E_OK;
+        else
+            err = control_tasks_each(control(), job->row.id, keep_past_task, w);
+    }
     slurm_check(err);
     if (w->job.brief.spec.mpi && job->row.finished_s && job->row.count > SCHED_SMALL_JOB &&
         w->task_count < job->row.count)
@@ -247,8 +254,10 @@ static void walk_single(struct walk *w)
     if (w->job.brief.spec.movable && row.start_s) /* a move starts the task's clock again */
         row.start_s = job->started_s;
     row.end_s = job->row.finished_s;
-    row.cpu_ms = job->cpu_ms > row.cpu_ms ? job->cpu_ms : row.cpu_ms;
-    row.peak_bytes = job->peak_bytes > row.peak_bytes ? job->peak_bytes : row.peak_bytes;
+    if (job->cpu_ms > row.cpu_ms)
+        row.cpu_ms = job->cpu_ms;
+    if (job->peak_bytes > row.peak_bytes)
+        row.peak_bytes = job->peak_bytes;
     offer(w, &row);
 }
 
@@ -267,7 +276,8 @@ static struct task_usage whole_usage(const struct walk *w, const struct task_att
     if (last->cause == TASK_MOVED || (was_interrupted && w->job.brief.spec.checkpoint_ms)) {
         usage.started_ms = last->usage.started_ms;
         usage.cpu_ms += last->usage.cpu_ms;
-        usage.peak_bytes = usage.peak_bytes > last->usage.peak_bytes ? usage.peak_bytes : last->usage.peak_bytes;
+        if (usage.peak_bytes <= last->usage.peak_bytes)
+            usage.peak_bytes = last->usage.peak_bytes;
     }
     return usage;
 }
@@ -296,12 +306,15 @@ static void read_attempts(struct walk *w, bool wants_ended)
         while (i < w->task_count && w->tasks[i].row.rank < rank)
             i++;
         const struct task_row *task = i < w->task_count && w->tasks[i].row.rank == rank ? &w->tasks[i].row : NULL;
-        if (task)
-            known += task->state == TASK_ENDED && !task->stop && !control_task_status(task);
-        else if (w->attempts[rank].allocation)
-            known += w->attempts[rank].outcome == ATTEMPT_SUCCEEDED;
-        else
+        if (task) {
+            if (task->state == TASK_ENDED && !task->stop && !control_task_status(task))
+                known++;
+        } else if (w->attempts[rank].allocation) {
+            if (w->attempts[rank].outcome == ATTEMPT_SUCCEEDED)
+                known++;
+        } else {
             unknown++;
+        }
     }
     if (err && wants_ended && (err != E_IO || known + unknown > job->row.succeeded))
         slurm_check(err);
@@ -343,7 +356,8 @@ static struct group *group_of(struct sched_rank_walk *settings, struct group **l
             return *link;
     struct group *group = resize(NULL, sizeof *group);
     *group = (struct group){.spec = own, .first_rank = rank};
-    if (!(group->ranges.out = open_memstream(&group->indices, &group->bytes)))
+    group->ranges.out = open_memstream(&group->indices, &group->bytes);
+    if (!group->ranges.out)
         slurm_die("out of memory");
     return *link = group;
 }
@@ -431,7 +445,9 @@ static void walk_with_brief(const struct job_summary *summary, const struct sche
         return;
     w->job.summary = *summary;
     control_spec_free(&w->job.brief);
-    const err_t err = brief ? E_OK : control_job_brief(control(), &briefs, summary, &w->job.brief);
+    err_t err = E_OK;
+    if (!brief)
+        err = control_job_brief(control(), &briefs, summary, &w->job.brief);
     if (brief)
         *spec = *brief;
     else if (err == E_NO_RIGHT || err == E_NOT_FOUND || err == E_BAD_MESSAGE)
@@ -483,11 +499,16 @@ static uint32_t walk_selected(struct walk *w)
 {
     struct slurm_selection *found = NULL;
     uint32_t count = 0, missing = 0;
-    for (char *list = text_of("%s", w->query->jobs), *word; (word = next_job(&list));) {
+    for (char *list = text_of("%s", w->query->jobs);;) {
+        char *word = next_job(&list);
+        if (!word)
+            break;
         found = resize(found, (count + 1) * sizeof *found);
         const bool exists = slurm_select(word, &found[count]);
-        missing += !exists;
-        count += exists && (!found[count].step || w->query->has_steps || strcmp(found[count].step, "batch") == 0);
+        if (!exists)
+            missing++;
+        if (exists && (!found[count].step || w->query->has_steps || strcmp(found[count].step, "batch") == 0))
+            count++;
     }
     if (count)
         qsort(found, count, sizeof *found, by_job);

@@ -9,7 +9,9 @@ static const char *get_full_state(const struct slurm_row *row)
     const bool was_stopped = row->state == STATE_CANCELLED && !row->step && strcmp(get_reason(row), "None") == 0;
     if (row->state == STATE_COMPLETING) /* Slurm's accounting has no such state */
         return slurm_state_name(STATE_RUNNING);
-    return was_stopped ? brief_text("CANCELLED by %s", get_uid(row)) : get_state(row);
+    if (was_stopped)
+        return brief_text("CANCELLED by %s", get_uid(row));
+    return get_state(row);
 }
 
 static const char *get_nodes(const struct slurm_row *row)
@@ -127,7 +129,9 @@ static const char *get_mean_cpu(const struct slurm_row *row)
 
 static const char *get_requested_memory(const struct slurm_row *row)
 {
-    return sacct_unit ? in_unit(slurm_memory_bytes(row), sacct_unit) : get_memory(row);
+    if (sacct_unit)
+        return in_unit(slurm_memory_bytes(row), sacct_unit);
+    return get_memory(row);
 }
 
 /* clang-format off */

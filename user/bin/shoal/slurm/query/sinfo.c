@@ -59,9 +59,13 @@ static void add_partition(const struct slurm_partition *partition, struct node_s
     }
     EACH_NODE_OF (first, &nodes) {
         struct sinfo_line line = line_of(partition, first);
-        for (uint32_t node = first; !is_by_node && (node = node_set_next(&nodes, node));)
+        for (uint32_t node = first; !is_by_node;) {
+            node = node_set_next(&nodes, node);
+            if (!node)
+                break;
             if (strcmp(looks[first], looks[node]) == 0)
                 node_set_add(&line.nodes, node);
+        }
         listing_add(&listing, &line);
         node_set_subtract(&nodes, &line.nodes);
         EACH_NODE_OF (node, &line.nodes)
@@ -192,7 +196,8 @@ int sinfo_run(int argc, char **argv)
         standard = is_long ? LONG_NODE_FORMAT : NODE_FORMAT;
     if (is_summary || lists_reasons)
         standard = is_summary ? SUMMARY_FORMAT : REASON_FORMAT;
-    format = names ? names : format;
+    if (names)
+        format = names;
     listing = (struct slurm_listing){
         .columns = columns_read(format ? format : standard, names, sinfo_fields, sizeof *sinfo_fields),
         .keys = listing_read_keys(sort, sinfo_fields, sizeof *sinfo_fields),

@@ -26,7 +26,7 @@ const struct slurm_node_state *slurm_node_state(const struct job_node_row *node)
 const char *slurm_node_features(const struct job_node_row *node)
 {
     char *list = (char *)brief_text("%.*s", (int)strlen(node->labels) - (node->labels[0] != 0), node->labels);
-    for (char *blank = list; (blank = strchr(blank, ' '));)
+    for (char *blank = strchr(list, ' '); blank; blank = strchr(blank, ' '))
         *blank = ',';
     return list[0] ? list : "(null)";
 }
@@ -109,8 +109,11 @@ static const char *sum_of(char letter, const struct node_set *set)
         cpus[rest] += all - used;
     }
     const uint32_t *counts = letter == 'C' ? cpus : nodes, total = counts[ALLOCATED] + counts[IDLE] + counts[OTHER];
-    if (letter == 'N' || letter == 'D')
-        return letter == 'N' ? slurm_set_list(set) : brief_text("%u", total);
+    if (letter == 'N' || letter == 'D') {
+        if (letter == 'N')
+            return slurm_set_list(set);
+        return brief_text("%u", total);
+    }
     if (letter == 'A')
         return brief_text("%u/%u", counts[ALLOCATED], counts[IDLE]);
     return brief_text("%u/%u/%u/%u", counts[ALLOCATED], counts[IDLE], counts[OTHER], total);
@@ -184,8 +187,10 @@ const char *sinfo_value(int position, const void *item)
 {
     const struct slurm_field *field = &sinfo_fields[position];
     const struct sinfo_line *line = item;
-    if (!line || field->constant)
-        return line ? field->constant : field->heading;
+    if (!line)
+        return field->heading;
+    if (field->constant)
+        return field->constant;
     if (strchr(SINFO_SUMS, field->letter))
         return sum_of(field->letter, &line->nodes);
     return value_of(field->letter, line->partition, slurm_node(node_set_next(&line->nodes, 0)));

@@ -35,7 +35,9 @@ static const char *get_share_fraction(const struct slurm_row *row)
 
 static const char *get_share(const struct slurm_row *row)
 {
-    return normalizes ? get_share_fraction(row) : number_text(unused_ppm(row) / PPM_PER_POINT);
+    if (normalizes)
+        return get_share_fraction(row);
+    return number_text(unused_ppm(row) / PPM_PER_POINT);
 }
 
 static const char *get_age(const struct slurm_row *row)

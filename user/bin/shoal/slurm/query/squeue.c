@@ -65,10 +65,14 @@ static void read_variables(void)
 
 static const char *chosen_format(void)
 {
-    if (given.names || given.format)
-        return given.names ? given.names : given.format;
-    if (query.has_steps || given.shows_start)
-        return query.has_steps ? STEP_FORMAT : START_FORMAT;
+    if (given.names)
+        return given.names;
+    if (given.format)
+        return given.format;
+    if (query.has_steps)
+        return STEP_FORMAT;
+    if (given.shows_start)
+        return START_FORMAT;
     return given.is_long ? LONG_FORMAT : DEFAULT_FORMAT;
 }
 

@@ -41,7 +41,9 @@ static const char *get_end(const struct slurm_row *row)
 static const char *get_nodes_or_reason(const struct slurm_row *row)
 {
     const bool has_reason = row->state == STATE_PENDING || row->state == STATE_FAILED || row->state == STATE_TIMEOUT;
-    return has_reason ? brief_text("(%s)", get_reason(row)) : get_node_list(row);
+    if (has_reason)
+        return brief_text("(%s)", get_reason(row));
+    return get_node_list(row);
 }
 
 static const char *get_sharing(const struct slurm_row *row)

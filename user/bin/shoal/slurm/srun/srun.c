@@ -116,7 +116,8 @@ static char **parse(char **words)
     char **program = slurm_parse(words, srun_options, CLI_OPTIONS_FIRST, STATUS_BAD_OPTION);
     if (!request.node_list) {
         slurm_parse_variables("SLURM_", "HOSTFILE=nodefile", srun_options);
-        srun.distribution = request.node_list ? "arbitrary" : srun.distribution;
+        if (request.node_list)
+            srun.distribution = "arbitrary";
     }
     choose_mpi();
     request_refuse_gres();

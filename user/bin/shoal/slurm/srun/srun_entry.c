@@ -45,7 +45,9 @@ static err_t open_table(void)
         return E_NOT_SUPPORTED;
     const err_t err = slurm_open_steps(first ? first->node : 0, scratch, OPEN_WRITE | OPEN_CREATE, &table, &changes);
     const uint32_t count = first ? allocation_current()->count : 1;
-    return err ? err : step_table_set_nodes(&table, changes.names, scratch, count);
+    if (err)
+        return err;
+    return step_table_set_nodes(&table, changes.names, scratch, count);
 }
 
 /* E_BUSY: too few CPUs are free. */
@@ -59,9 +61,14 @@ static err_t try_to_begin(bool reaps)
         err = step_table_reap(&table);
     if (!err && step.holds_cpus)
         err = step_table_held(&table, held);
-    if (!err && !(err = step_table_header(&table, &header))) {
+    if (!err)
+        err = step_table_header(&table, &header);
+    if (!err) {
         step.id = slot.record.id = header.epoch ? header.next_id : first_id();
-        err = layout_choose_nodes(held, own, &slot.record) ? step_table_begin(&table, &slot, own) : E_BUSY;
+        if (layout_choose_nodes(held, own, &slot.record))
+            err = step_table_begin(&table, &slot, own);
+        else
+            err = E_BUSY;
     }
     step_table_release(&table);
     return err;
@@ -114,10 +121,13 @@ void entry_begin(const char *name, bool is_script)
     strlcpy(slot.record.name, name, sizeof slot.record.name);
     step.id = srun_number_in("SLURM_STEP_ID") + (getenv("SLURM_STEP_ID") != NULL);
     err_t err = open_table();
-    if (!err && (err = try_to_begin(false)) == E_BUSY) {
-        control_close(control()); /* a connection would keep the task from being saved */
-        await_cpus();
-        return;
+    if (!err) {
+        err = try_to_begin(false);
+        if (err == E_BUSY) {
+            control_close(control()); /* a connection would keep the task from being saved */
+            await_cpus();
+            return;
+        }
     }
     if (!err)
         return;
@@ -241,11 +251,13 @@ void entry_note_end(const struct group_end *task)
         os_cond_signal(&task_ended);
     has_ended_task = true;
     r->cpu_ms += task->cpu_ns / 1000000;
-    r->peak_bytes = task->peak_bytes > r->peak_bytes ? task->peak_bytes : r->peak_bytes;
+    if (task->peak_bytes > r->peak_bytes)
+        r->peak_bytes = task->peak_bytes;
     if (r->state == STEP_RUNNING && (task->err || task->end.cause == EXIT_MEMORY))
         r->state = task->err ? STEP_NODE_LOST : STEP_OUT_OF_MEMORY;
     const uint32_t number = task->err || task->end.cause == EXIT_EXITED ? 0 : os_spawn_status(&task->end) - 128;
-    r->signal = number > r->signal ? (uint8_t)number : r->signal;
+    if (number > r->signal)
+        r->signal = (uint8_t)number;
     os_mutex_unlock(&lock);
 }
 

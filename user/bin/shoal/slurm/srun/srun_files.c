@@ -23,7 +23,8 @@ static const char *pattern_of(const char *value)
         return value;
     FILE *out = collect_begin();
     for (const char *at = value; *at; at++) {
-        at += at[0] == '\\' && at[1];
+        if (at[0] == '\\' && at[1])
+            at++;
         fprintf(out, "%s%c", *at == '%' ? "%" : "", *at);
     }
     return text_of("%s", collect_end(out));

@@ -93,7 +93,10 @@ static void answer(const struct reading *r)
 static void answer_waiting(void)
 {
     input.wanted = 0;
-    for (struct reading **link = &input.waiting, *r; (r = *link);) {
+    for (struct reading **link = &input.waiting, *r;;) {
+        r = *link;
+        if (!r)
+            break;
         if (!reply_wanted(r->reply)) {
             os_handle_close(r->reply);
         } else if (is_ready(&input.readers[r->rank])) {
@@ -154,7 +157,10 @@ static uint32_t readiness(uint64_t badge)
 
 static err_t handle_poll(struct request *r, const struct file_poll_in *in, struct file_poll_out *out)
 {
-    if (!(in->events & POLL_READABLE) || (out->ready = readiness(r->badge)))
+    if (!(in->events & POLL_READABLE))
+        return E_OK;
+    out->ready = readiness(r->badge);
+    if (out->ready)
         return E_OK;
     return watch_poll(&input.readers[r->badge - 1].watchers, r, in);
 }
@@ -194,7 +200,9 @@ static void *serve_thread(void *unused)
                             .closed = on_closed};
     const struct watch_ops ops = {.ready = readiness};
     err_t err = os_server_bind(&server, input.arrival);
-    if (!err && !(err = watches_start(&server, &ops)))
+    if (!err)
+        err = watches_start(&server, &ops);
+    if (!err)
         err = os_serve(&server);
     slurm_die("cannot pass on the standard input: %s", os_error_text(err));
 }
@@ -219,8 +227,12 @@ static uint32_t await_demand(void)
         os_cond_wait(&input.changed, &input.lock, DEADLINE_NEVER);
     const uint64_t deadline = os_deadline_ms(PATIENCE_MS);
     uint32_t space;
-    for (bool is_late = false; !(space = free_bytes(is_late)); is_late = os_deadline_ms(0) >= deadline)
+    for (bool is_late = false;; is_late = os_deadline_ms(0) >= deadline) {
+        space = free_bytes(is_late);
+        if (space)
+            break;
         os_cond_wait(&input.changed, &input.lock, is_late ? DEADLINE_NEVER : deadline);
+    }
     return MIN(space, input.wanted);
 }
 
@@ -231,9 +243,12 @@ static void *stream_thread(void *unused)
         const uint32_t count = await_demand();
         ssize_t got;
         os_mutex_unlock(&input.lock);
-        while ((got = read(STDIN_FILENO, input.ring + input.end % RING_BYTES, count)) < 0 &&
-               (errno == EINTR || errno == EAGAIN))
+        for (;;) {
+            got = read(STDIN_FILENO, input.ring + input.end % RING_BYTES, count);
+            if (got >= 0 || (errno != EINTR && errno != EAGAIN))
+                break;
             (void)poll(&(struct pollfd){.fd = STDIN_FILENO, .events = POLLIN}, 1, -1);
+        }
         os_mutex_lock(&input.lock);
         input.end += (uint64_t)MAX(got, 0);
         input.has_ended = got <= 0;

@@ -35,7 +35,10 @@ static size_t expand(const char *at, uint32_t rank, uint32_t offset, FILE *out)
 {
     size_t count = 0;
     bool is_quoted = false;
-    for (; *(at += strspn(at, BLANKS)); count++) {
+    for (;; count++) {
+        at += strspn(at, BLANKS);
+        if (!*at)
+            break;
         for (; *at && (is_quoted || !strchr(BLANKS, *at)); at++) {
             if (*at == '\'')
                 is_quoted = !is_quoted;
@@ -56,9 +59,13 @@ static char *read_text(const char *path)
     const char *saved = slurm_read_file(fopen(path, "r"), path, &bytes);
     char *text = resize(NULL, 2 * bytes + 1);
     text[saved_to_utf8(saved, bytes, text)] = 0;
-    for (char *at = text; (at = strchr(at, '\\')) && at[1]; at += 2)
+    for (char *at = text;; at += 2) {
+        at = strchr(at, '\\');
+        if (!at || !at[1])
+            break;
         if (at[1] == '\r' || at[1] == '\n')
             memset(at, ' ', at[1] == '\r' && at[2] == '\n' ? 3 : 2);
+    }
     return text + saved_utf8_mark(text, strlen(text));
 }
 
@@ -71,7 +78,8 @@ uint32_t programs_read(const char *path)
         if (!ranks[0] || ranks[0] == '#')
             continue;
         while (next_range(&rest, &first, &last))
-            tasks = last >= tasks ? last + 1 : tasks;
+            if (last >= tasks)
+                tasks = last + 1;
         if (*rest && strcmp(ranks, "*") != 0)
             slurm_die("%s: invalid ranks '%.60s'", path, ranks);
         FILE *out = collect_begin();

@@ -83,7 +83,9 @@ static void choose_scratch(uint32_t node)
     const struct control_allocation *allocation = allocation_current();
     const char *scratch =
         allocation ? slurm_scratch_of(control_allocation_rank(allocation, node), false) : getenv("SHOAL_SCRATCH");
-    const err_t err = allocation ? slurm_names_of(node, &start_options.names) : E_OK;
+    err_t err = E_OK;
+    if (allocation)
+        err = slurm_names_of(node, &start_options.names);
     if (err)
         slurm_die("cannot reach the scratch directory on %s: %s", node_text(node), os_error_text(err));
     if (scratch)
@@ -113,7 +115,8 @@ static uint32_t set_task_variables(uint32_t rank)
 static char **task_words(uint32_t rank, char **program)
 {
     size_t count = 0;
-    program = srun.has_programs ? programs_words(rank, program + 1) : program;
+    if (srun.has_programs)
+        program = programs_words(rank, program + 1);
     while (program[count])
         count++;
     char **words = resize(NULL, (count + 1 + WRAPPER_WORDS) * sizeof *words), **at = words;
@@ -138,9 +141,11 @@ static void choose_root(uint32_t node, char **words)
     static image_hash hash;
     free(start_options.command);
     start_options.command = NULL;
-    if ((node != slurm_own_node() || step.joins_layer) && (hash[0] || image_current(hash)) &&
-        !(start_options.command = image_command(hash, IMAGE_INHERITED, NULL, words)))
-        slurm_die("out of memory");
+    if ((node != slurm_own_node() || step.joins_layer) && (hash[0] || image_current(hash))) {
+        start_options.command = image_command(hash, IMAGE_INHERITED, NULL, words);
+        if (!start_options.command)
+            slurm_die("out of memory");
+    }
 }
 
 /* ---- signals ---- */
@@ -253,8 +258,12 @@ static void start_on_node(uint32_t position)
 
 static void *start_on_nodes(void *unused)
 {
-    for (uint32_t position; !starting.status && (position = starting.next_position++) < step.node_count;)
+    while (!starting.status) {
+        const uint32_t position = starting.next_position++;
+        if (position >= step.node_count)
+            break;
         start_on_node(position);
+    }
     return NULL;
 }
 
@@ -359,7 +368,9 @@ static int run_one(char **program)
     choose_root(node, words);
     allocation_enter(node);
     err_t err = node_processes(node, &service);
-    if (err || (err = start_program(service, words, HANDLE_NONE, &process)))
+    if (!err)
+        err = start_program(service, words, HANDLE_NONE, &process);
+    if (err)
         return tell_start(node_text(node), program[0], err);
     controls[started++] = process.control;
     if (node == slurm_own_node()) { /* otherwise start_program() has arranged it */
@@ -389,7 +400,8 @@ static int run_several(char **program)
         const bool has_output = group_await(&ended, true);
         entry_note_end(&ended);
         const int status = is_killed ? 0 : tell_task_end(&ended);
-        highest = status > highest ? status : highest;
+        if (status > highest)
+            highest = status;
         if (!has_output)
             return 1;
         if (!is_killed && (ended.err || (status && srun.kills_on_failure))) {
@@ -411,5 +423,7 @@ int tasks_run(char **program)
     set_step_variables();
     if (step.tasks > 1 || srun.labels)
         return run_several(program);
-    return allocation_current() ? run_one(program) : run_child(program);
+    if (allocation_current())
+        return run_one(program);
+    return run_child(program);
 }

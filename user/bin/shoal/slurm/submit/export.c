@@ -24,8 +24,12 @@ static char **items(void)
         return list;
     char *rest = text_of("%s", request.export ? request.export : "ALL");
     list = resize(NULL, (strlen(rest) + 1) * sizeof *list);
-    for (char **at = list; (*at = slurm_export_next(&rest));)
+    for (char **at = list;;) {
+        *at = slurm_export_next(&rest);
+        if (!*at)
+            break;
         at++;
+    }
     return list;
 }
 
@@ -83,7 +87,9 @@ static void add_variables(FILE *file, const char *name, bool overrides)
 static FILE *open_export_file(const char *name)
 {
     uint64_t fd;
-    return cli_read_number(name, &fd) && fd > STDERR_FILENO && fd <= INT_MAX ? fdopen((int)fd, "r") : fopen(name, "r");
+    if (cli_read_number(name, &fd) && fd > STDERR_FILENO && fd <= INT_MAX)
+        return fdopen((int)fd, "r");
+    return fopen(name, "r");
 }
 
 static bool is_unknown_at_login(const char *name)
@@ -94,7 +100,8 @@ static bool is_unknown_at_login(const char *name)
 static _Noreturn void become_login_shell(int output)
 {
     const char *shell = getenv("SHELL");
-    shell = shell && shell[0] ? shell : "/bin/sh";
+    if (!shell || !shell[0])
+        shell = "/bin/sh";
     if (dup2(output, LOGIN_FD) != LOGIN_FD || fcntl(LOGIN_FD, F_SETFD, 0) != 0)
         _exit(1);
     const int null = open("/dev/null", O_RDWR);

@@ -17,7 +17,8 @@ static uint32_t read_types(const char *list)
                 slurm_warn("warning: --mail-type=%s has no effect: there is no such type", *name);
             types |= own;
         }
-        types = has_none ? 0 : types;
+        if (has_none)
+            types = 0;
     }
     return types;
 }

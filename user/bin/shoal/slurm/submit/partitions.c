@@ -83,7 +83,8 @@ static const char *existing(char **list, struct node_set *nodes_out)
 struct node_set slurm_partition_choose(struct sched_draft *draft, const char *names)
 {
     const char *given = sched_item_next(&draft->spec, SCHED_PARTITION, NULL); /* by a #SHOAL line */
-    names = given ? given : names;
+    if (given)
+        names = given;
     char **list = split_list(names ? names : "", ",");
     const struct slurm_partition *first = find(slurm_partitions(), list[0]);
     struct node_set nodes;

@@ -40,7 +40,8 @@ static int run_program(char **words)
 {
     pthread_t thread;
     int status;
-    if ((child = fork()) < 0)
+    child = fork();
+    if (child < 0)
         slurm_die("cannot start %s: %s", words[0], exec_fork_failure(errno));
     if (child == 0) {
         exec_command(words);
@@ -89,7 +90,8 @@ int salloc_run(int argc, char **argv)
         slurm_die("chdir(%s): %s", request.chdir, strerror(errno));
     if (!kill_signal)
         kill_signal = words[0] ? SIGTERM : SIGHUP;
-    words = words[0] ? words : shell;
+    if (!words[0])
+        words = shell;
     request_allocate(words[0], "interactive");
     const unsigned long long job = allocation_current()->job;
     if (!request.is_quiet)

@@ -168,7 +168,8 @@ static void keep_worst_status(const struct slurm_row *row, void *context)
 {
     int *worst = context;
     const int status = row->status || row->state == STATE_COMPLETED ? (int)row->status : 1;
-    *worst = status > *worst ? status : *worst;
+    if (status > *worst)
+        *worst = status;
 }
 
 static int await_status(uint64_t id)

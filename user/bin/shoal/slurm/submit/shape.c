@@ -78,7 +78,8 @@ static uint32_t count_fitting(const struct node_set *eligible, uint32_t cpus, ui
     uint32_t count = 0;
     EACH_NODE_OF (number, eligible) {
         const struct job_node_row *node = slurm_node(number);
-        count += !node->millicores || (node->millicores / 1000 >= cpus && node->memory_bytes >> 20 >= mib);
+        if (!node->millicores || (node->millicores / 1000 >= cpus && node->memory_bytes >> 20 >= mib))
+            count++;
     }
     return count;
 }
@@ -98,7 +99,8 @@ static void fit_to(struct slurm_shape *shape, uint32_t nodes)
     const uint32_t least = request.min_cpus ? number_of("--mincpus", request.min_cpus, 1, CPUS_MAX) : 1;
     shape->nodes = nodes;
     shape->node_cpus = cpus > CPUS_MAX ? CPUS_MAX + 1 : (uint32_t)cpus;
-    shape->node_cpus = shape->node_cpus < least ? least : shape->node_cpus;
+    if (shape->node_cpus < least)
+        shape->node_cpus = least;
     shape->node_mib = size_of("--mem", request.mem) + size_of("--mem-per-cpu", request.mem_per_cpu) * shape->node_cpus;
 }
 

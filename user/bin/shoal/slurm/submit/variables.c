@@ -48,7 +48,8 @@ void slurm_unset_variables(bool (*matches)(const char *name))
         const char *variable = environ[i], *name = brief_text("%.*s", (int)strcspn(variable, "="), variable);
         if (matches(name))
             unsetenv(name);
-        i += environ[i] == variable;
+        if (environ[i] == variable)
+            i++;
     }
 }
 

@@ -140,8 +140,10 @@ const char *slurm_dependency_text(const struct sched_spec *spec)
 {
     const char *separator = "";
     FILE *out = collect_begin();
-    for (const char *item = NULL; (item = sched_dependency_next(spec, item));
-         separator = spec->after_either ? "?" : ",") {
+    for (const char *item = NULL;; separator = spec->after_either ? "?" : ",") {
+        item = sched_dependency_next(spec, item);
+        if (!item)
+            break;
         const struct sched_dependency d = sched_dependency_of(item);
         const struct slurm_dependency *kind = slurm_dependencies;
         while (kind->tag != sched_item_tag(item))

@@ -43,7 +43,8 @@ static err_t measure(struct file *file, void *context)
             break;
     }
     EACH (const struct block, block, file->blocks) {
-        holes -= holes && block->fills_hole && first <= block->index && block->index <= last;
+        if (holes && block->fills_hole && first <= block->index && block->index <= last)
+            holes--;
     }
     need->bytes =
         file_allocated_with(file, larger(file->inode.fields.bytes, range->end), holes) - file_allocated_bytes(file);

@@ -36,7 +36,8 @@ static struct block *insert(struct file *file, uint64_t index, bool fills_hole)
 
 static struct block *mark_changed(struct file *file, struct block *block)
 {
-    file->counts.changed += !block->is_changed;
+    if (!block->is_changed)
+        file->counts.changed++;
     block->is_changed = true;
     return block;
 }
@@ -68,8 +69,10 @@ struct block *blocks_enter(struct file *file, uint64_t index)
 void block_pin(struct file *file, struct block *block, uint16_t page_bit)
 {
     ASSERT(!(block->pinned & page_bit));
-    file->fs->files.pinned_blocks += !block->pinned;
-    file->counts.pinned += !block->pinned;
+    if (!block->pinned)
+        file->fs->files.pinned_blocks++;
+    if (!block->pinned)
+        file->counts.pinned++;
     file->counts.pinned_pages++;
     block->pinned |= page_bit;
 }
@@ -81,9 +84,11 @@ void blocks_prune(struct file *file)
     EACH (const struct block, block, file->blocks) {
         if (!block->is_changed && !block->pinned)
             continue;
-        counts.changed += block->is_changed;
+        if (block->is_changed)
+            counts.changed++;
         counts.holes += block->fills_hole;
-        counts.pinned += block->pinned != 0;
+        if (block->pinned != 0)
+            counts.pinned++;
         counts.pinned_pages += (uint64_t)__builtin_popcount(block->pinned);
         ((struct block *)file->blocks.at)[kept++] = *block;
     }
@@ -123,7 +128,8 @@ uint64_t file_growth(const struct file *file, uint64_t offset, size_t bytes)
         return offset == FILE_OFFSET_OWN ? bytes : 0;
     uint64_t holes = 0;
     for (uint64_t index = offset / CHUNK_BYTES; index * CHUNK_BYTES < offset + bytes; index++)
-        holes += !blocks_find(file, index) && is_hole(file, index);
+        if (!blocks_find(file, index) && is_hole(file, index))
+            holes++;
     const uint64_t size = larger(file_size(file, &file->inode), offset + bytes);
     return file_allocated_with(file, size, holes) - file_allocated_bytes(file);
 }
@@ -263,7 +269,9 @@ static err_t read_block(struct file *file, uint64_t index, size_t start, uint8_t
         TRY(chunk_read(file->fs, chunk_id(id), &delta));
         id = delta_base(delta);
     }
-    err_t err = id ? chunk_read(file->fs, id, &chunk) : E_OK;
+    err_t err = E_OK;
+    if (id)
+        err = chunk_read(file->fs, id, &chunk);
     if (err) {
         buffer_drop(delta);
         return err;

@@ -98,7 +98,9 @@ static err_t try_commit(struct file *file, void *context)
         next.fields.mode = (uint16_t)vfs_without_set_ids(next.fields.mode);
     commit->changed = commit->change && inode_change(&next, commit->change) == E_OK;
     err_t outcome = E_CONFLICT;
-    err_t err = next.fields.bytes > FILE_BYTES_MAX ? E_TOO_BIG : check_fences(file, commit, &fences);
+    err_t err = E_TOO_BIG;
+    if (next.fields.bytes <= FILE_BYTES_MAX)
+        err = check_fences(file, commit, &fences);
     next.fences = array_slice(&fences);
     if (!err && file->uploaded && file->upload_generation != next.fields.generation)
         err = blocks_upload_again(file);
@@ -269,7 +271,9 @@ static size_t buffer_stores(struct file *file, size_t position)
 
 static err_t try_commit_stores(struct file *file, void *context)
 {
-    return mapping_has_successor(file) ? E_IO : try_commit(file, context);
+    if (mapping_has_successor(file))
+        return E_IO;
+    return try_commit(file, context);
 }
 
 /* Between two commits, the list has exactly the pinned blocks. */
@@ -286,8 +290,11 @@ static err_t commit_stores(struct file *file)
         position = buffer_stores(file, position);
         const uint64_t last = ((const struct block *)file->blocks.at)[position - 1].index;
         file->written_ns = host_calendar_time();
-        file->edits += file->counts.changed > 0;
-        const err_t err = file->counts.changed ? file_retry(file, try_commit_stores, &commit) : E_OK;
+        if (file->counts.changed > 0)
+            file->edits++;
+        err_t err = E_OK;
+        if (file->counts.changed)
+            err = file_retry(file, try_commit_stores, &commit);
         EACH (struct block, block, file->blocks) {
             if (!err && block->stored && block->index <= last)
                 mapping_end_stores(file, block);
@@ -306,7 +313,9 @@ err_t file_commit_stores(struct file *file)
         return E_OK;
     mapping_note(file, file->counts.pinned);
     const struct store_basis basis = mapping_basis_now(file);
-    const err_t err = mapping_mark_stores(file) ? commit_stores(file) : E_OK;
+    err_t err = E_OK;
+    if (mapping_mark_stores(file))
+        err = commit_stores(file);
     if (!err) {
         m->basis = basis;
         m->is_unlocked = false;
@@ -413,5 +422,7 @@ err_t file_buffer_write(struct file *file, uint64_t offset, struct slice data, s
     count_buffered(file);
     bool due = file->fs->files.buffered_bytes > BUFFERED_BYTES_MAX || file->appended.bytes >= APPENDED_BYTES_MAX ||
                file->counts.changed >= BLOCKS_MAX || host_now() >= file->commit_at;
-    return due ? file_commit(file) : E_OK;
+    if (due)
+        return file_commit(file);
+    return E_OK;
 }

@@ -97,7 +97,9 @@ err_t manifest_build(struct file *file, struct tree_change *change, struct array
     if (bytes <= INLINE_BYTES_MAX || (is_whole && fs_has_level(file->fs, LEVEL_WHOLE_FILES))) {
         TRY(compose(file, 0, bytes, scratch));
         next->data = array_slice(scratch);
-        return file->inode.roots.bytes ? tree_change_apply(change) : E_OK;
+        if (file->inode.roots.bytes)
+            return tree_change_apply(change);
+        return E_OK;
     }
     bool shrinks = bytes < file->inode.fields.bytes;
     bool may_patch = !shrinks && !file->inode.data.bytes && fs_has_level(file->fs, LEVEL_PATCHES);

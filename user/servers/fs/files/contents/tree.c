@@ -25,7 +25,9 @@ static err_t descend(struct fs *fs, const struct inode *inode, uint64_t leaf, ui
 
 err_t tree_find(struct fs *fs, const struct inode *inode, uint32_t level, uint64_t index, uint64_t *id)
 {
-    return level > TREE_LEVEL_MAX ? E_CORRUPT : descend(fs, inode, index << TREE_BITS * level, &level, id);
+    if (level > TREE_LEVEL_MAX)
+        return E_CORRUPT;
+    return descend(fs, inode, index << TREE_BITS * level, &level, id);
 }
 
 err_t tree_next(struct fs *fs, const struct inode *inode, struct tree_leaf *leaf)
@@ -108,11 +110,13 @@ static err_t rewrite_ids(struct tree_change *change, struct array *ids, uint32_t
             if (!keeps_base || *id & CHUNK_DELTA)
                 supersede(change, keeps_base ? chunk_id(*id) : *id, 0, first + i, true);
             change->inode->fields.chunks += !*id;
-            change->inode->fields.chunks -= !leaf->chunk;
+            if (!leaf->chunk)
+                change->inode->fields.chunks--;
             *id = leaf->chunk;
             *leaves = slice_from(*leaves, sizeof *leaf);
         }
-        used = *id ? i + 1 : used;
+        if (*id)
+            used = i + 1;
     }
     ids->bytes = used * sizeof(uint64_t);
     return E_OK;

@@ -202,9 +202,13 @@ static bool await_turn(struct fs *fs, struct combiner *c)
     const uint64_t version = version_of(c);
     struct retry retry = retry_for(HEDGE_DELAY);
     err_t err;
-    while ((err = handover_take(fs, c->inode.value)) == E_BUSY && retry_again(&retry))
+    for (;;) {
+        err = handover_take(fs, c->inode.value);
+        if (err != E_BUSY || !retry_again(&retry))
+            break;
         if (read_inode(fs, c) != E_OK || version_of(c) != version)
             return false;
+    }
     return err != E_CONFLICT;
 }
 
@@ -269,7 +273,8 @@ static void invite_own_writes(struct fs *fs, struct combiner *c)
     if (!file || !file->commit_at)
         return;
     for (const struct offer *offer = c->offers; offer; offer = offer->next)
-        nodes += offer->node != fs->node;
+        if (offer->node != fs->node)
+            nodes++;
     c->gathering = gathering_union(c->gathering, (struct gathering){nodes, nodes, file->syncs.patience});
     file->nodes = gathering_union(file->nodes, c->gathering);
 }

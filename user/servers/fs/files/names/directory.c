@@ -45,7 +45,7 @@ static err_t descend(struct view *view, struct inode *directory, uint64_t hash, 
 /* The bytes of the name's entry, or an empty slice where it belongs. */
 static struct slice locate(const struct slot *slot)
 {
-    for (const struct entry *e = NULL; (e = directory_next_entry(slot->shard, e));) {
+    for (const struct entry *e = directory_next_entry(slot->shard, NULL); e; e = directory_next_entry(slot->shard, e)) {
         if (e->hash > slot->hash)
             return (struct slice){e, 0};
         if (e->hash == slot->hash && e->name_bytes == slot->name.bytes &&
@@ -105,7 +105,8 @@ static err_t create_children(struct fs *fs, const struct slot *slot, uint64_t fi
     register_swap_many(fs, swaps, SHARD_FANOUT);
     err_t err = E_OK;
     for (uint32_t i = 0; i < SHARD_FANOUT; i++) {
-        err = err ? err : swaps[i].err;
+        if (!err)
+            err = swaps[i].err;
         value_drop(swaps[i].result);
         buffer_drop(encoded[i]);
     }
@@ -132,7 +133,9 @@ err_t directory_make_room(struct view *view, const struct slot *slot)
     }
     for (uint32_t i = 0; i < SHARD_FANOUT && !view->committed; i++)
         reaper_add(view->fs, (struct garbage){GARBAGE_REGISTER, first + i, 0});
-    return err ? err : E_CONFLICT;
+    if (err)
+        return err;
+    return E_CONFLICT;
 }
 
 /* Merges one set of empty shards into its parent at a time, until the directory is a single register. */
@@ -182,8 +185,9 @@ void directory_remove(struct view *view, const struct slot *slot)
 static uint32_t count_subdirectories(const struct inode *shard)
 {
     uint32_t count = 0;
-    for (const struct entry *e = NULL; (e = directory_next_entry(shard, e));)
-        count += e->kind == FILE_DIRECTORY && !(e->link & LINK_HIDDEN);
+    for (const struct entry *e = directory_next_entry(shard, NULL); e; e = directory_next_entry(shard, e))
+        if (e->kind == FILE_DIRECTORY && !(e->link & LINK_HIDDEN))
+            count++;
     return count;
 }
 
@@ -270,8 +274,12 @@ err_t directory_visit(struct fs *fs, uint64_t directory, err_t (*visit)(const st
     for (struct listing l = {directory, .entries = &entries}; !err && l.position < DIRECTORY_END; l.position = l.next) {
         err = view_run(fs, copy_shard, &l);
         const struct inode copy = {.data = array_slice(&entries)};
-        for (const struct entry *e = NULL; !err && (e = directory_next_entry(&copy, e));)
+        for (const struct entry *e = NULL; !err;) {
+            e = directory_next_entry(&copy, e);
+            if (!e)
+                break;
             err = visit(e, context);
+        }
     }
     array_free(&entries);
     return err;
@@ -285,7 +293,10 @@ static err_t list_shard(struct view *view, void *context)
     struct inode *shard;
     l->entries->bytes = 0;
     TRY(directory_shard_at(view, l->directory, l->position, &shard, &l->next));
-    for (const struct entry *e = NULL; shard && (e = directory_next_entry(shard, e));) {
+    for (const struct entry *e = NULL; shard;) {
+        e = directory_next_entry(shard, e);
+        if (!e)
+            break;
         uint32_t head[2] = {e->kind, e->name_bytes};
         uint64_t inode = alias_of(directory_entry_snapshot(shard, e), e->inode);
         if (l->entries->bytes > LISTED_BYTES_MAX) {

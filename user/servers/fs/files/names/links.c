@@ -115,7 +115,9 @@ static err_t hold_step(struct view *view, void *context)
     if (visible && (inode->links.bytes / sizeof(struct link) >= visible + HOLDS_MAX || !links_fit_transaction(inode)))
         return E_OK;
     TRY(links_find_hidden(view, h->directory, &name, &slot));
-    return slot.entry ? E_OK : links_commit(view, &slot, inode, 0, fs_token(view->fs) | LINK_HIDDEN);
+    if (slot.entry)
+        return E_OK;
+    return links_commit(view, &slot, inode, 0, fs_token(view->fs) | LINK_HIDDEN);
 }
 
 err_t links_hold(struct fs *fs, uint64_t inode, uint64_t directory)
@@ -158,13 +160,13 @@ static err_t release_step(struct view *view, void *context)
     if (!shard || !shard->data.bytes)
         return E_OK;
     const struct inode before = *shard;
-    for (const struct entry *e = NULL; (e = directory_next_entry(&before, e));)
+    for (const struct entry *e = directory_next_entry(&before, NULL); e; e = directory_next_entry(&before, e))
         if (!(e->link & LINK_HIDDEN))
             return E_NOT_EMPTY;
     shard->data = NO_BYTES;
     view_mark_changed(shard);
     TRY(view_commit(view));
-    for (const struct entry *e = NULL; (e = directory_next_entry(&before, e));)
+    for (const struct entry *e = directory_next_entry(&before, NULL); e; e = directory_next_entry(&before, e))
         reaper_add(view->fs, (struct garbage){GARBAGE_LINK, e->inode, e->link});
     return E_OK;
 }

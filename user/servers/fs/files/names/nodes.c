@@ -33,7 +33,9 @@ static err_t find_slot(struct view *view, uint64_t id, struct slice name, struct
 {
     struct inode *directory;
     TRY(view_get(view, id, &directory));
-    return directory->fields.header.type == FILE_DIRECTORY ? directory_find(view, directory, name, slot) : E_NO_ENTRY;
+    if (directory->fields.header.type != FILE_DIRECTORY)
+        return E_NO_ENTRY;
+    return directory_find(view, directory, name, slot);
 }
 
 static err_t describe_in(struct view *view, uint32_t snapshot, uint64_t id, struct vfs_node *node_out)
@@ -55,7 +57,9 @@ static err_t look_up_catalog(struct view *view, const struct slot *slot, struct 
     value_drop(root);
     if (view->fs->ring->snapshots.pending)
         (void)ring_refresh(view->fs);
-    return view->fs->ring->snapshots.epochs ? describe_in(view, CATALOG, ROOT_INODE, node_out) : E_NO_ENTRY;
+    if (!view->fs->ring->snapshots.epochs)
+        return E_NO_ENTRY;
+    return describe_in(view, CATALOG, ROOT_INODE, node_out);
 }
 
 /* The admin role can remove an entry whose inode was lost. Any other use of it gives E_GONE later. */

@@ -44,7 +44,9 @@ struct ancestry {
 
 static err_t inode_at(struct view *view, const struct slot *slot, struct inode **inode)
 {
-    return slot->entry ? birth_get(view, slot->shard, slot->entry->inode, inode) : E_NO_ENTRY;
+    if (!slot->entry)
+        return E_NO_ENTRY;
+    return birth_get(view, slot->shard, slot->entry->inode, inode);
 }
 
 #define VFS_OF(view, r)                                                                                                \
@@ -178,8 +180,11 @@ static err_t create_at(struct view *view, const struct vfs_place *place, struct 
     struct link link = directory_set(view, &slot, id, inode.fields.header.type, naming_link_id(view->fs, &r->change));
     inode.links = SLICE_OF(link);
     TRY(view_validate(view));
-    err_t err =
-        one_step ? birth_commit(view, slot.shard, id, &inode, &created) : inode_create(view->fs, id, &inode, &created);
+    err_t err;
+    if (one_step)
+        err = birth_commit(view, slot.shard, id, &inode, &created);
+    else
+        err = inode_create(view->fs, id, &inode, &created);
     if (!err && !one_step)
         err = view_commit(view);
     if (err == E_FULL)
@@ -212,8 +217,11 @@ static err_t create_step(struct view *view, void *context)
 {
     struct path_request *r = context;
     struct vfs_place place = {.exists = false};
-    err_t err = r->kind ? vfs_create(VFS_OF(view, r), FIRST_PATH(r), r->kind, r->mode, &place)
-                        : vfs_open(VFS_OF(view, r), FIRST_PATH(r), r->flags, r->mode, &place);
+    err_t err;
+    if (r->kind)
+        err = vfs_create(VFS_OF(view, r), FIRST_PATH(r), r->kind, r->mode, &place);
+    else
+        err = vfs_open(VFS_OF(view, r), FIRST_PATH(r), r->flags, r->mode, &place);
     r->is_new = !place.exists || (r->rejected && place.node.id == r->rejected);
     if (!err && r->flags & OPEN_UNNAMED)
         return create_unnamed(view, &place.node, r);
@@ -221,8 +229,11 @@ static err_t create_step(struct view *view, void *context)
         observe(r, IN_CREATE, &place.node, &place, NULL);
     else if (r->observed)
         r->observed->event.mask = 0;
-    if (!place.exists)
-        return err ? err : create_at(view, &place, r);
+    if (!place.exists) {
+        if (err)
+            return err;
+        return create_at(view, &place, r);
+    }
     if (r->is_new)
         err = E_OK;
     if (!err || (err == E_EXISTS && r->kind))
@@ -238,7 +249,10 @@ static err_t detach(struct view *view, const struct slot *slot, struct path_requ
     err_t err = inode_at(view, slot, &inode);
     if (err)
         return err == E_GONE && view->uncached ? E_OK : err;
-    err = directory ? directory_require_empty(view, inode) : E_OK;
+    if (directory)
+        err = directory_require_empty(view, inode);
+    else
+        err = E_OK;
     r->not_empty = err == E_NOT_EMPTY ? slot->entry->inode : 0;
     TRY(err);
     if (r->observed)
@@ -362,7 +376,11 @@ static err_t run(struct fs *fs, err_t (*step)(struct view *, void *), struct pat
 {
     r->change = (struct naming){r->caller->writer, r->move != NULL, .path = r->path, .to = r->to};
     r->change.is_relative = !r->move && (r->caller->start != VFS_ROOT || r->caller->to_start != VFS_ROOT);
-    err_t err = fs->observer && !r->move ? run_observed(fs, step, r) : view_run(fs, step, r);
+    err_t err;
+    if (fs->observer && !r->move)
+        err = run_observed(fs, step, r);
+    else
+        err = view_run(fs, step, r);
     naming_end(&r->change, err, !err && r->is_new ? r->found->id : 0);
     if (r->found && inode)
         inode_decode(r->found, inode);
@@ -415,7 +433,9 @@ err_t path_remove(struct fs *fs, const struct caller *caller, const char *path, 
     err_t err = run(fs, remove_step, &r, NULL);
     if (err == E_NOT_EMPTY && r.not_empty && !caller->user && links_release(fs, r.not_empty) == E_OK)
         err = run(fs, remove_step, &r, NULL);
-    return err ? err : journal_watch_space(fs, caller->writer, 0, 0);
+    if (err)
+        return err;
+    return journal_watch_space(fs, caller->writer, 0, 0);
 }
 
 err_t path_link(struct fs *fs, const struct caller *caller, const char *from, const char *to)
@@ -492,7 +512,9 @@ static err_t ancestry_step(struct view *view, void *context)
             return E_TOO_LONG;
         prepend(a->path, slot.entry->name, slot.entry->name_bytes);
     }
-    return snapshot ? prepend_snapshot(view->fs->ring, snapshot, a->path) : E_OK;
+    if (snapshot)
+        return prepend_snapshot(view->fs->ring, snapshot, a->path);
+    return E_OK;
 }
 
 err_t path_of_inode(struct fs *fs, uint64_t inode, struct array *path)

@@ -268,7 +268,8 @@ static err_t repeat(struct fs *fs, struct queue_place *place, err_t (*operation)
         view_end(&view);
         if (err != E_CONFLICT && err != E_GONE)
             return err;
-        dangling += err == E_GONE;
+        if (err == E_GONE)
+            dangling++;
         if (view.has_queued)
             retry.deadline += host_now() - began_at;
         if (view.committed) /* a preparatory step, such as a split, is progress */

@@ -50,7 +50,9 @@ static err_t find_arbiter(struct file *file)
         if (recalls == file->permits.recalls)
             file->permits.arbiter_until = began_at + PERMIT_TERM;
     }
-    return arbiter_of(file).node ? E_OK : become_arbiter(file, 0);
+    if (arbiter_of(file).node)
+        return E_OK;
+    return become_arbiter(file, 0);
 }
 
 static void keep_whole(struct file *file, uint8_t whole, uint64_t asked_at)
@@ -171,8 +173,12 @@ void permits_end_batch(struct file *file)
 {
     if (!file->permits.calls)
         file->permits.batch = 0;
-    for (struct envelope *request; (request = queue_pop(&file->permits.recallers));)
+    for (;;) {
+        struct envelope *request = queue_pop(&file->permits.recallers);
+        if (!request)
+            break;
         rpc_reply(file->fs, request, E_OK, NULL);
+    }
 }
 
 static void recall_task(struct fs *fs)

@@ -50,7 +50,9 @@ err_t mirror_map(const struct opener *o, const struct file_memory_in *in, struct
 
 err_t serve_memory(struct request *r, const struct file_memory_in *in, struct file_memory_out *out)
 {
-    return r->remote ? E_NODE_BOUND : mirror_map(badge_opener(r->badge), in, request_origin(r), false, out);
+    if (r->remote)
+        return E_NODE_BOUND;
+    return mirror_map(badge_opener(r->badge), in, request_origin(r), false, out);
 }
 
 void mirror_describe(const struct file *file, struct data_file *saved)

@@ -36,7 +36,11 @@ err_t pager_open_volume(uint64_t volume)
 static err_t serve_fault(struct fault_loop *loop, const struct page_fault *fault)
 {
     tasks_lock();
-    const err_t err = cache_table_find(&private_maps, fault->memory) ? private_fault(fault) : shared_fault(fault);
+    err_t err;
+    if (cache_table_find(&private_maps, fault->memory))
+        err = private_fault(fault);
+    else
+        err = shared_fault(fault);
     tasks_unlock();
     return err;
 }
@@ -144,11 +148,17 @@ void pager_resume(void)
     handle_t memory, noted;
     uint32_t position = 0;
     err_t err;
-    while (!(err = supervisor_kept(SUPERVISOR, position, &position, &memory, &noted)))
-        if ((err = resume(memory, noted)))
+    for (;;) {
+        err = supervisor_kept(SUPERVISOR, position, &position, &memory, &noted);
+        if (err)
+            break;
+        err = resume(memory, noted);
+        if (err)
             abandon(memory, noted, err);
+    }
     if (err != E_NOT_FOUND)
         host_log_error(&the_fs, "cannot resume all mappings: %s", os_error_text(err));
-    if ((err = pager_start()))
+    err = pager_start();
+    if (err)
         host_log_error(&the_fs, "cannot serve page faults yet: %s", os_error_text(err));
 }

@@ -137,7 +137,9 @@ static err_t save_block(void *map, uint64_t start)
     struct private_map *m = map;
     if (!cache_entry_is_mapped(&m->cache))
         return E_GONE;
-    const err_t err = has_room_for(CHUNK_BYTES) ? supply_block(m, start, true) : E_NO_MEMORY;
+    err_t err = E_NO_MEMORY;
+    if (has_room_for(CHUNK_BYTES))
+        err = supply_block(m, start, true);
     if (err != E_NO_MEMORY)
         return err;
     if (!m->has_lost)
@@ -252,7 +254,11 @@ static err_t create(struct file *file, uint32_t user, uint64_t low, uint64_t hig
 {
     struct private_map *m = allocate(sizeof *m);
     *m = (struct private_map){.low = low, .high = high, .is_loading = true, .user = user};
-    const err_t err = is_lent ? furnish_lent(m, file) : furnish_copy(m, file);
+    err_t err;
+    if (is_lent)
+        err = furnish_lent(m, file);
+    else
+        err = furnish_copy(m, file);
     m->is_loading = false;
     if (err)
         destroy(m);
@@ -280,7 +286,9 @@ err_t private_map(struct file *file, uint32_t user, uint64_t low, uint64_t high,
     const uint64_t end = smaller(high, file_size(file, &file->inode));
     struct private_map *m = find(file, low, end);
     if (!m) {
-        const err_t err = end >= low + LEAST_BYTES ? create(file, user, low, high, true, &m) : E_NOT_SUPPORTED;
+        err_t err = E_NOT_SUPPORTED;
+        if (end >= low + LEAST_BYTES)
+            err = create(file, user, low, high, true, &m);
         TRY(err == E_NOT_SUPPORTED ? create(file, user, low, high, false, &m) : err);
     }
     m->cache.used_ns = host_now();

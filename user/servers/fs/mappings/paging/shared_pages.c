@@ -178,7 +178,9 @@ static err_t try_attach(uint64_t serial)
 static err_t try_fault(const struct page_fault *fault)
 {
     const struct host_pages *pages = cache_table_find(&shared_maps, fault->memory);
-    return pages ? mapping_fault(pages->file, fault->offset, fault->stores) : E_GONE;
+    if (!pages)
+        return E_GONE;
+    return mapping_fault(pages->file, fault->offset, fault->stores);
 }
 
 /* After a restart, it waits until the stores are mounted and the earlier server's locks have ended. Without memory, it

@@ -62,9 +62,11 @@ static struct buffer *read_slot(uint64_t id, bool may_unlock)
         return NULL;
     struct buffer *chunk = buffer_new(bytes);
     const uint64_t at = slot_of(id) + sizeof *chunk;
-    const err_t err = may_unlock && bytes >= PARALLEL_COPY_BYTES
-                          ? UNLOCKED(os_cache_read(cache, at, chunk->data, bytes))
-                          : os_cache_read(cache, at, chunk->data, bytes);
+    err_t err;
+    if (may_unlock && bytes >= PARALLEL_COPY_BYTES)
+        err = UNLOCKED(os_cache_read(cache, at, chunk->data, bytes));
+    else
+        err = os_cache_read(cache, at, chunk->data, bytes);
     if (!err)
         return chunk;
     buffer_drop(chunk);

@@ -51,7 +51,8 @@ static err_t read_nodes(struct array *rows)
     } while (length && next > position);
     node_count = 0;
     EACH (const struct cluster_node, row, *rows) {
-        node_count += row->node && row->state != NODE_REMOVED;
+        if (row->node && row->state != NODE_REMOVED)
+            node_count++;
     }
     return E_OK;
 }
@@ -117,7 +118,9 @@ err_t host_ring_get(struct fs *fs, struct buffer **ring, uint64_t *revision)
     const err_t err = UNLOCKED(cluster_get(SERVICE, RING_KEY, revision, value, sizeof value, &length));
     if (!err)
         *ring = buffer_join((struct slice){value, length}, NO_BYTES);
-    return err == E_TOO_LONG ? get_large_ring(ring, revision) : err;
+    if (err != E_TOO_LONG)
+        return err;
+    return get_large_ring(ring, revision);
 }
 
 err_t host_ring_put(struct fs *fs, struct slice ring, uint64_t if_revision)

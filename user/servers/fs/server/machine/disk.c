@@ -62,7 +62,8 @@ static err_t list_disks(handle_t server, bool is_seen[DRIVES_MAX])
             is_checking = checking > 0;
             return err == E_NOT_FOUND ? E_OK : err;
         }
-        checking += (row.in_use && row.content == DISK_CHECKING) || (row.bytes && row.content == DISK_UNREADABLE);
+        if ((row.in_use && row.content == DISK_CHECKING) || (row.bytes && row.content == DISK_UNREADABLE))
+            checking++;
         if (row.in_use && row.partition_bytes[DISK_ROLE_DATA])
             note_disk(index, &row, is_seen);
     }
@@ -72,7 +73,9 @@ err_t host_disk_count(struct fs *fs, uint32_t *count)
 {
     handle_t server;
     TRY(UNLOCKED(os_lookup("disks", DISK_DEADLINE, &server)));
-    const err_t err = memory ? E_OK : list_disks(server, (bool[DRIVES_MAX]){0});
+    err_t err = E_OK;
+    if (!memory)
+        err = list_disks(server, (bool[DRIVES_MAX]){0});
     os_handle_close(server);
     *count = disk_count;
     if (!err && is_checking)

@@ -157,7 +157,9 @@ static err_t shake_hands(struct channel *c, struct noise *noise, bool dialed)
         TRY(greeting.prologue.to == the_fs.node ? begin_handshake(c, noise, &greeting, false) : E_ACCESS);
     }
     TRY(noise_read(noise, pattern.messages[dialed], greeting.handshake, sizeof greeting.handshake, no_payload));
-    return dialed ? E_OK : send_greeting(c, noise, &greeting, 1);
+    if (dialed)
+        return E_OK;
+    return send_greeting(c, noise, &greeting, 1);
 }
 
 static void add_record(struct direction *d, uint32_t marks, const struct rpc_header *header, struct slice body)
@@ -338,8 +340,11 @@ err_t channel_receive(struct channel *c, uint64_t deadline, struct envelope **en
     TRY(take(c, length + SEAL_TAG_BYTES, deadline, &text));
     struct envelope *received = allocate(sizeof *received);
     *received = (struct envelope){.node = c->node, .body = buffer_new(length - sizeof received->header)};
-    err_t err = length < UNLOCKS_FROM ? open_record(&c->in, word, text, received)
-                                      : UNLOCKED(open_record(&c->in, word, text, received));
+    err_t err;
+    if (length < UNLOCKS_FROM)
+        err = open_record(&c->in, word, text, received);
+    else
+        err = UNLOCKED(open_record(&c->in, word, text, received));
     if (!err && word & WITH_PARCEL)
         err = receive_parcel(c, deadline, received);
     if (err) {

@@ -38,7 +38,7 @@ static void close_connection(struct connection *c)
     if (c->closed)
         return;
     c->closed = true;
-    for (struct envelope *envelope; (envelope = queue_pop(&c->queue));)
+    for (struct envelope *envelope = queue_pop(&c->queue); envelope; envelope = queue_pop(&c->queue))
         envelope_free(envelope);
     host_wake(&c->changed);
     rpc_peer_failed(&the_fs, c->channel.node);

@@ -59,7 +59,8 @@ static void start_due_tasks(void)
 {
     uint32_t flocks = 0;
     for (struct waiter *w = waiters; w; w = w->next) {
-        flocks += is_flock(w);
+        if (is_flock(w))
+            flocks++;
         if (!w->has_task && (w->is_first || (is_flock(w) && flocks <= QUEUED_FLOCKS)))
             w->has_task = task_start(waiter_task, w) == E_OK;
     }

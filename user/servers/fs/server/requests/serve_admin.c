@@ -13,7 +13,9 @@ static err_t on_holders(struct request *r, const struct fs_holders_in *in, struc
     struct inode inode;
     struct array rows = {0};
     TRY(request_look_up(r, in->path, &inode));
-    err_t err = inode.fields.header.type == FILE_SYMLINK ? E_SYMLINK : inspect_holders(&the_fs, &inode, &rows);
+    err_t err = E_SYMLINK;
+    if (inode.fields.header.type != FILE_SYMLINK)
+        err = inspect_holders(&the_fs, &inode, &rows);
     value_drop(inode.value);
     out->rows = request_output(r, &rows, &out->rows_length);
     return err;
@@ -63,7 +65,9 @@ static err_t on_scan(struct request *r, const struct fs_scan_in *in, struct fs_s
     const struct store *first = the_fs.drives[0].replica.store;
     if (!first)
         return E_OK;
-    const err_t err = first->in_memory ? E_BUSY : drives_scan(&the_fs);
+    err_t err = E_BUSY;
+    if (!first->in_memory)
+        err = drives_scan(&the_fs);
     return err == E_AGAIN ? E_OK : err;
 }
 

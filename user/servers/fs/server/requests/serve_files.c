@@ -283,7 +283,9 @@ static err_t require_directory(const struct request *r)
 
 static err_t require_listable(const struct request *r)
 {
-    return opener_of(r)->flags & OPEN_NAME_ONLY ? E_BAD_HANDLE : require_directory(r);
+    if (opener_of(r)->flags & OPEN_NAME_ONLY)
+        return E_BAD_HANDLE;
+    return require_directory(r);
 }
 
 static err_t on_readdir(struct request *r, const struct file_readdir_in *in, struct file_readdir_out *out)

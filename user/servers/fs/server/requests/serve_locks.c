@@ -125,7 +125,9 @@ err_t serve_lock(struct request *r, const struct file_lock_in *in, struct file_l
         err = try_after_closes(o, lock, task);
     if (!err && vfs_lock_type(in->type) != FILE_LOCK_EXCLUSIVE)
         lock_waiters_wake();
-    return err == E_AGAIN && in->wait ? lock_waiters_add(r, lock, task) : err;
+    if (err != E_AGAIN || !in->wait)
+        return err;
+    return lock_waiters_add(r, lock, task);
 }
 
 err_t serve_lock_test(struct request *r, const struct file_lock_test_in *in, struct file_lock_test_out *out)

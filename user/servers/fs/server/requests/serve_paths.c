@@ -15,7 +15,9 @@ static err_t locate(const struct request *r, handle_t directory, const char **te
     TRY(vfs_path_of(r, directory, *text, false, &path));
     *start = path.start;
     *is_confined = path.is_confined;
-    return path.start == VFS_ROOT ? path_below_mount(*text, text) : E_OK;
+    if (path.start == VFS_ROOT)
+        return path_below_mount(*text, text);
+    return E_OK;
 }
 
 static err_t reader_of(const struct request *r, handle_t directory, const char **path, bool follows,
@@ -95,7 +97,9 @@ err_t directory_walk(struct request *r, struct vfs_path *path, uint64_t top, str
     if (path->start == VFS_ROOT)
         TRY(path_below_mount(path->text, &path->text));
     const struct caller caller = {.user = badge_user(r->badge), .ids = vfs_ids_of(r)};
-    return *path->text ? path_advance(&the_fs, &caller, path, top, stop_out) : E_OK;
+    if (*path->text)
+        return path_advance(&the_fs, &caller, path, top, stop_out);
+    return E_OK;
 }
 
 err_t directory_handle(struct request *r, uint64_t id, handle_t *handle_out)
@@ -129,7 +133,9 @@ static err_t attributes_of(const struct request *r, handle_t directory, const ch
     struct caller caller;
     TRY(reader_of(r, directory, &path, follows, &caller));
     *attributes = (struct file_attributes){FILE_DIRECTORY, 0777, 1, .device = FILE_DEVICE_DATA, .inode = ROOT_INODE};
-    return !*path && !root_is_reachable() ? E_OK : path_describe(&the_fs, &caller, path, attributes);
+    if (!*path && !root_is_reachable())
+        return E_OK;
+    return path_describe(&the_fs, &caller, path, attributes);
 }
 
 static err_t on_attributes(struct request *r, const struct directory_attributes_at_in *in,

@@ -18,7 +18,9 @@ static bool is_on_file(const struct request *r)
 
 static err_t admit(handle_t authority)
 {
-    return capture_is_permitted(authority) ? volume_open(&the_fs) : E_NO_RIGHT;
+    if (!capture_is_permitted(authority))
+        return E_NO_RIGHT;
+    return volume_open(&the_fs);
 }
 
 static err_t admit_on_file(const struct request *r, handle_t authority, struct opener **o)
@@ -74,7 +76,9 @@ static err_t on_describe(struct request *r, const struct recovery_describe_in *i
                                ""};
     value_drop(inode.value);
     *out = (struct recovery_describe_out){(const void *)row, sizeof *row};
-    return in->with_path ? find_path(in->inode, row->path) : E_OK;
+    if (in->with_path)
+        return find_path(in->inode, row->path);
+    return E_OK;
 }
 
 static err_t on_find(struct request *r, const struct recovery_find_in *in, struct recovery_find_out *out)
@@ -193,7 +197,9 @@ static err_t on_commit(struct request *r, const struct recovery_commit_in *in, s
 {
     if (!capture_is_permitted(in->authority))
         return E_NO_RIGHT;
-    return in->task ? files_commit_all(&the_fs, in->task) : E_INVALID;
+    if (!in->task)
+        return E_INVALID;
+    return files_commit_all(&the_fs, in->task);
 }
 
 static const struct range_lock *lock_of(const struct opener *o, uint64_t index)
@@ -224,7 +230,9 @@ static err_t on_save(struct request *r, const struct recovery_save_in *in, struc
         (saved->has_locks && locks_lost(file)))
         return E_AGAIN;
     *out = (struct recovery_save_out){(const void *)saved, sizeof *saved};
-    return in->with_path ? find_path(file->id, saved->path) : E_OK;
+    if (in->with_path)
+        return find_path(file->id, saved->path);
+    return E_OK;
 }
 
 static err_t on_save_lock(struct request *r, const struct recovery_save_lock_in *in, struct recovery_save_lock_out *out)
@@ -248,7 +256,9 @@ static err_t on_hold(struct request *r, const struct recovery_hold_in *in, struc
     if (file->inode.fields.header.type == FILE_REGULAR && !file->inode.value->snapshot)
         TRY(links_hold(&the_fs, file->id, in->directory));
     mutex_lock(&file->mutex);
-    const err_t err = lock_of(o, 0) ? locks_save(file, o->id, in->task, in->anchor) : E_OK;
+    err_t err = E_OK;
+    if (lock_of(o, 0))
+        err = locks_save(file, o->id, in->task, in->anchor);
     out->lock_count = locks_count(&file->inode).count;
     mutex_unlock(&file->mutex);
     return err;

@@ -28,7 +28,9 @@ static err_t on_remove(struct request *r, const struct snapshots_remove_in *in, 
     TRY(cluster_require(in->authority, CLUSTER_MAY_ADMIN));
     TRY(refresh());
     const struct fs_snapshot *found = the_fs.ring ? ring_snapshot_named(the_fs.ring, in->name) : NULL;
-    return found ? snapshot_remove(&the_fs, found->epoch) : E_NOT_FOUND;
+    if (!found)
+        return E_NOT_FOUND;
+    return snapshot_remove(&the_fs, found->epoch);
 }
 
 static err_t on_list(struct request *r, const struct snapshots_list_in *in, struct snapshots_list_out *out)

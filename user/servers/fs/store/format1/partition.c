@@ -137,8 +137,12 @@ static int region_write(sqlite3_file *file, const void *from, int bytes, sqlite3
 static int region_sync(sqlite3_file *file, int flags)
 {
     struct store *s = ((struct region *)file)->store;
-    err_t err = s->failed ? E_IO : write_window(s);
-    return result_of(s, err ? err : medium_flush(s));
+    err_t err = E_IO;
+    if (!s->failed)
+        err = write_window(s);
+    if (!err)
+        err = medium_flush(s);
+    return result_of(s, err);
 }
 
 static int region_truncate(sqlite3_file *file, sqlite3_int64 bytes)

@@ -58,9 +58,15 @@ static err_t get_chunk(struct store *s, uint64_t id, struct listed *found, struc
 static err_t get(struct store *s, enum table table, uint64_t id, struct listed *found, struct buffer **record)
 {
     *found = (struct listed){.id = id};
-    if (table == TABLE_RING)
-        return (*record = index_query(s, SQL_META_GET, META_RING)) ? E_OK : E_NOT_FOUND;
-    err_t err = table == TABLE_REGISTERS ? get_register(s, id, found, record) : get_chunk(s, id, found, record);
+    if (table == TABLE_RING) {
+        *record = index_query(s, SQL_META_GET, META_RING);
+        return *record ? E_OK : E_NOT_FOUND;
+    }
+    err_t err;
+    if (table == TABLE_REGISTERS)
+        err = get_register(s, id, found, record);
+    else
+        err = get_chunk(s, id, found, record);
     return s->failed ? E_IO : err;
 }
 
@@ -82,7 +88,8 @@ static err_t put_register(struct store *s, uint64_t id, struct slice record, enu
     struct buffer *row = buffer_join(SLICE_OF(sum), record);
     index_change(s, SQL_REGISTER_PUT, id, buffer_slice(row), 0);
     buffer_drop(row);
-    s->v1->totals.registers += !exists;
+    if (!exists)
+        s->v1->totals.registers++;
     return E_OK;
 }
 
@@ -102,14 +109,18 @@ static err_t put_chunk(struct store *s, uint64_t id, struct slice record)
         s->failed = true;
     s->v1->wrote_chunks = true;
     index_change(s, SQL_CHUNK_PUT, id, SLICE_OF(row), 0);
-    s->v1->totals.chunks += !exists;
+    if (!exists)
+        s->v1->totals.chunks++;
     return E_OK;
 }
 
 static err_t put(struct store *s, enum table table, uint64_t id, struct slice record, enum room room)
 {
-    if (table != TABLE_RING)
-        return table == TABLE_REGISTERS ? put_register(s, id, record, room) : put_chunk(s, id, record);
+    if (table != TABLE_RING) {
+        if (table == TABLE_REGISTERS)
+            return put_register(s, id, record, room);
+        return put_chunk(s, id, record);
+    }
     index_change(s, SQL_META_PUT, META_RING, record, 0);
     return E_OK;
 }

@@ -108,9 +108,11 @@ static void write_checkpoint(struct store *s, bool is_formatting)
     v2->super.state = s->state;
     superblock_seal(s, &v2->super.common, v2->super.common.version, sizeof v2->super);
     for (uint64_t copy = 0; copy < SUPERBLOCKS; copy++) {
-        if (copy && v2->super.third_superblock)
-            written += medium_write(s, v2->super.third_superblock, SLICE_OF(v2->super)) == E_OK;
-        written += medium_write(s, copy, SLICE_OF(v2->super)) == E_OK;
+        if (copy && v2->super.third_superblock &&
+            medium_write(s, v2->super.third_superblock, SLICE_OF(v2->super)) == E_OK)
+            written++;
+        if (medium_write(s, copy, SLICE_OF(v2->super)) == E_OK)
+            written++;
         if (!is_formatting || copy == SUPERBLOCKS - 1)
             medium_flush(s);
     }
@@ -215,7 +217,9 @@ err_t format2_load(struct store *s, const uint8_t *blocks)
         if (is_superblock(super) && (!newest || super->checkpoint > newest->checkpoint))
             newest = super;
     }
-    return newest ? load_from(s, newest, blocks) : E_NOT_FOUND;
+    if (!newest)
+        return E_NOT_FOUND;
+    return load_from(s, newest, blocks);
 }
 
 err_t format2_load_third(struct store *s, const uint8_t *blocks)

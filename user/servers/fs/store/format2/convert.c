@@ -64,7 +64,10 @@ static err_t each_cell(struct store *s, enum table table, err_t (*action)(struct
         EACH (const struct listed, row, rows) {
             struct buffer *cell = table == TABLE_CHUNKS ? chunk_cell(s, row) : inline_cell(s, table, row->id);
             selection.after = row->id;
-            err = cell ? action(s, table, cell) : E_CORRUPT;
+            if (cell)
+                err = action(s, table, cell);
+            else
+                err = E_CORRUPT;
             if (err)
                 break;
         }

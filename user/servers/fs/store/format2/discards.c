@@ -29,7 +29,8 @@ static void note_slot(struct format2 *v2, uint64_t slot)
         *bits = allocate(NOTES_BYTES);
         d->page_count++;
     }
-    d->noted += !slot_bit(*bits, slot);
+    if (!slot_bit(*bits, slot))
+        d->noted++;
     slot_set_bit(*bits, slot, true);
 }
 
@@ -110,7 +111,9 @@ static void discard_some(struct store *s)
         checkpoint(s); /* an idle store would take none */
     for (const uint64_t began = host_now(); !s->failed && find_notes(s->v2);) {
         const struct run run = take_run(s->v2);
-        const err_t err = run.count ? medium_discard(s, run.first, run.count) : E_OK;
+        err_t err = E_OK;
+        if (run.count)
+            err = medium_discard(s, run.first, run.count);
         if (err) {
             discards_forget(s->v2);
             d->is_unsupported = err == E_NOT_SUPPORTED;

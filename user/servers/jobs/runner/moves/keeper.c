@@ -160,7 +160,8 @@ static void evacuate(struct task *task)
 static uint64_t back_off(uint32_t *failures)
 {
     const uint64_t ms = (uint64_t)AGAIN_MS << *failures;
-    *failures += ms < AGAIN_MAX_MS;
+    if (ms < AGAIN_MAX_MS)
+        (*failures)++;
     return os_deadline_ms(smaller(ms, AGAIN_MAX_MS));
 }
 
@@ -175,7 +176,8 @@ static void keep(struct task *task)
         checkpoint_at = 0;
     for (uint32_t requests = k->requests; !k->has_ended;) {
         const bool has_to = must_leave(task), is_asked = task->row.flags & TASK_LEAVING;
-        leave_at = requests == k->requests ? leave_at : 0;
+        if (requests != k->requests)
+            leave_at = 0;
         requests = k->requests;
         uint64_t due = smaller(checkpoint_at, is_asked ? leave_at : DEADLINE_NEVER);
         if (k->has_left || task->terminate_at)

@@ -113,11 +113,15 @@ static void check_servers(void)
 static handle_t connect_to(const struct watched *s)
 {
     handle_t handle = HANDLE_NONE;
-    const err_t err =
-        s->path ? names_open(node_names(), DEADLINE_NEVER, OPEN_READ | OPEN_WRITE, 0, s->path, &handle, NULL, NULL)
-                : os_spawn_service(os_deadline_ms(CHECK_MS), &handle);
-    if (err || !handle || !has_ended(handle))
-        return err ? HANDLE_NONE : handle;
+    err_t err;
+    if (s->path)
+        err = names_open(node_names(), DEADLINE_NEVER, OPEN_READ | OPEN_WRITE, 0, s->path, &handle, NULL, NULL);
+    else
+        err = os_spawn_service(os_deadline_ms(CHECK_MS), &handle);
+    if (err)
+        return HANDLE_NONE;
+    if (!handle || !has_ended(handle))
+        return handle;
     os_handle_close(handle);
     return HANDLE_NONE;
 }

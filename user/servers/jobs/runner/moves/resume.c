@@ -177,7 +177,9 @@ static err_t set_mark(struct task *task, uint64_t journal)
 static err_t prepare(struct task *task, const char *item)
 {
     ASSERT(!task->process.control); /* an earlier restore was abandoned */
-    err_t err = scratch_make(task) ? E_FULL : task_launch(task, item);
+    err_t err = E_FULL;
+    if (!scratch_make(task))
+        err = task_launch(task, item);
     if (!err)
         err = set_mark(task, task->job->spec.checkpoint_ms ? first_journal(task) : 0);
     if (!err)
@@ -192,7 +194,9 @@ static err_t begin_journal(struct task *task)
     if (!mover_run(task, "begin", first_journal(task), task->row.attempt, "-", reason))
         return E_OK;
     output_note(task, "cannot continue after a loss until it has a checkpoint: %s", reason);
-    return reach_record(task, first_journal(task), 1u << REACH_UNJOURNALED) ? set_mark(task, 0) : E_CONFLICT;
+    if (!reach_record(task, first_journal(task), 1u << REACH_UNJOURNALED))
+        return E_CONFLICT;
+    return set_mark(task, 0);
 }
 
 static bool start(struct task *task, err_t err, struct spawn_end *end_out)
@@ -247,14 +251,17 @@ static int continue_log(struct task *task, uint64_t number, char reason[MOVE_REA
 /* Returns 0 or MOVER_FAILED. */
 static int prepare_to_go_back(struct task *task, const char *item, bool is_exact, char reason[MOVE_REASON_MAX + 1])
 {
-    err_t err = is_exact ? E_OK : fence_lost_attempt();
+    err_t err = E_OK;
+    if (!is_exact)
+        err = fence_lost_attempt();
     if (err) {
         snprintf(reason, MOVE_REASON_MAX + 1, "cannot keep its old node from writing to " STORE_MOUNT ": %s",
                  os_error_text(err));
         return MOVER_FAILED;
     }
     movable_remove_files(task);
-    if ((err = prepare(task, item)))
+    err = prepare(task, item);
+    if (err)
         snprintf(reason, MOVE_REASON_MAX + 1, "cannot prepare its process: %s", os_error_text(err));
     return err ? MOVER_FAILED : 0;
 }
@@ -280,7 +287,9 @@ static int restore(struct task *task, const char *item, uint64_t number, bool is
                    char reason[MOVE_REASON_MAX + 1])
 {
     int status = movable_restore(task, item, number, is_exact, reason);
-    if (status || (status = continue_log(task, number, reason)))
+    if (!status)
+        status = continue_log(task, number, reason);
+    if (status)
         movable_abandon(task);
     return status;
 }

@@ -91,7 +91,10 @@ bool archive_flush(struct task *task, uint64_t offset, uint32_t ms)
     const uint64_t deadline = os_deadline_ms(ms);
     bool waits;
     os_mutex_lock(&runner.lock);
-    while ((waits = o->start < offset || o->resumption.allocation) && now_ns() < deadline) {
+    for (;;) {
+        waits = o->start < offset || o->resumption.allocation;
+        if (!waits || now_ns() >= deadline)
+            break;
         archive_by(o, now_ns());
         os_cond_wait(&settled, &runner.lock, deadline);
     }

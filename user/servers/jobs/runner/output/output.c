@@ -51,7 +51,10 @@ static uint32_t find_run(const struct output *o, uint64_t offset, uint64_t *star
 {
     uint32_t at = 0;
     *start_out = o->start;
-    for (struct log_run run; at < o->used && *start_out + (run = log_run_read(o->runs + at)).bytes <= offset;) {
+    while (at < o->used) {
+        const struct log_run run = log_run_read(o->runs + at);
+        if (*start_out + run.bytes > offset)
+            break;
         *start_out += run.bytes;
         at += LOG_RUN_HEADER + run.bytes;
     }
@@ -179,7 +182,9 @@ err_t output_write(uint64_t badge, const char *bytes, uint32_t count)
     os_mutex_lock(&runner.lock);
     struct task *task = writer_of(badge);
     bool first = task && !task->output.end;
-    err_t err = task ? append(task, badge % BADGE_STEP, bytes, count) : E_PIPE;
+    err_t err = E_PIPE;
+    if (task)
+        err = append(task, badge % BADGE_STEP, bytes, count);
     if (!err && task->row.count <= SCHED_SMALL_JOB)
         write_copy(task, first, bytes, count);
     os_mutex_unlock(&runner.lock);

@@ -8,6 +8,7 @@
  * The job server has the admin role. It reaches the task's files with the task's role, in a server that follows no
  * links. */
 #include <abi/directory.h>
+#include <base/try.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <idl/directory.h>
@@ -72,16 +73,21 @@ struct leaving {
 static void fail_to_keep(struct task *task, const char *what, const char *why)
 {
     output_note(task, "cannot keep %s: %s", what, why);
-    task->end.code += task->end.cause == EXIT_EXITED && !task->end.code;
+    if (task->end.cause == EXIT_EXITED && !task->end.code)
+        task->end.code++;
 }
 
 static int copy_rest(int from, int to)
 {
     char *buffer = malloc(COPY_BYTES);
     ssize_t count = buffer ? 1 : -1;
-    while (count > 0 && (count = read(from, buffer, COPY_BYTES)) > 0)
+    while (count > 0) {
+        count = read(from, buffer, COPY_BYTES);
+        if (count <= 0)
+            break;
         for (ssize_t done = 0, total = count; done < total && count > 0; done += count)
             count = write(to, buffer + done, (size_t)(total - done));
+    }
     const int error = count < 0 ? errno : 0;
     free(buffer);
     return error;
@@ -101,14 +107,18 @@ static err_t append_file(const struct leaving *l, const char *path, const char *
     err_t err = open_as_task(l, path, OPEN_READ, &from);
     if (!err)
         err = open_as_task(l, target, OPEN_WRITE | OPEN_APPEND | OPEN_CREATE, &to);
-    const int error = err ? 0 : copy_rest(from, to);
+    int error = 0;
+    if (!err)
+        error = copy_rest(from, to);
     if (error)
         err = error == ENOSPC ? E_FULL : E_IO;
     if (from >= 0)
         close(from);
     if (to >= 0)
         close(to);
-    return err ? err : names_unlink(l->names, DEADLINE_NEVER, false, path);
+    if (err)
+        return err;
+    return names_unlink(l->names, DEADLINE_NEVER, false, path);
 }
 
 static err_t move_to_free_name(const struct leaving *l, const char *path, const char *target)
@@ -159,12 +169,16 @@ static err_t keep_both(struct leaving *l, const char *path, const char *target)
     struct file_attributes own;
     bool is_left;
     err_t err = names_attributes(l->names, DEADLINE_NEVER, path, &own, sizeof own, NULL);
-    if (err || !own.bytes || (err = names_origin(node_names(), DEADLINE_NEVER, target, NULL, &is_left)))
+    if (err || !own.bytes)
         return err;
+    TRY(names_origin(node_names(), DEADLINE_NEVER, target, NULL, &is_left));
     char *beside = malloc(STORE_PATH_MAX);
     if (!beside)
         return E_NO_MEMORY;
-    err = is_left ? supersede(l, path, target, beside) : give_way(l, path, target, beside);
+    if (is_left)
+        err = supersede(l, path, target, beside);
+    else
+        err = give_way(l, path, target, beside);
     free(beside);
     return err;
 }
@@ -174,16 +188,15 @@ static err_t move_file(struct leaving *l, const char *path, const char *target)
 {
     struct file_attributes old = {0};
     bool appended, only_opened;
-    err_t err = names_leave(node_names(), DEADLINE_NEVER, l->task->row.job, path, &appended);
-    if (err || (err = move_to_free_name(l, path, target)) != E_EXISTS)
+    TRY(names_leave(node_names(), DEADLINE_NEVER, l->task->row.job, path, &appended));
+    err_t err = move_to_free_name(l, path, target);
+    if (err != E_EXISTS)
         return err;
     if (names_attributes(l->names, DEADLINE_NEVER, target, &old, sizeof old, NULL) != E_OK)
         return move_to_free_name(l, path, target);
     if (appended && old.kind == FILE_REGULAR)
         return append_file(l, path, target);
-    err = names_origin(node_names(), DEADLINE_NEVER, path, &only_opened, NULL);
-    if (err)
-        return err;
+    TRY(names_origin(node_names(), DEADLINE_NEVER, path, &only_opened, NULL));
     if (only_opened)
         return keep_both(l, path, target);
     err = names_rename(l->names, DEADLINE_NEVER, path, target);
@@ -224,8 +237,12 @@ static void move_to_tmp(struct task *task)
     const err_t err = os_spawn_role(&role, !(task->job->spec.classes & CLUSTER_MAY_ADMIN));
     struct leaving l = {.names = role.handles[STARTUP_NAMES], .task = task};
     int error = 0;
-    while (!err && (error = store_each_entry(task->scratch, move_entry, &l)) == ENOMEM)
+    while (!err) {
+        error = store_each_entry(task->scratch, move_entry, &l);
+        if (error != ENOMEM)
+            break;
         pause_ms(RETRY_MS);
+    }
     if (err || error)
         fail_to_keep(task, "its files in " TMP_MOUNT, err ? os_error_text(err) : strerror(error));
     if (l.replaced)

@@ -22,7 +22,10 @@ int list_index(struct local_job *job)
     if (!list)
         return errno;
     uint32_t lines = 0, offset = 0;
-    for (int c; lines < job->spec.count && (c = getc_unlocked(list)) != EOF;) {
+    while (lines < job->spec.count) {
+        const int c = getc_unlocked(list);
+        if (c == EOF)
+            break;
         offset++;
         if (c == '\n' && ++lines % LIST_STEP == 0)
             job->list_offsets[lines / LIST_STEP] = offset;
@@ -67,7 +70,9 @@ static int copy_inputs(const struct task *task)
         const char *name = input + SCHED_HASH_CHARS;
         snprintf(copy, sizeof copy, "%s/%s", task->job->directory, name);
         snprintf(own, sizeof own, "%s/%s", task->scratch, name);
-        err_t err = list && strcmp(list, name) == 0 ? E_OK : names_clone(node_names(), DEADLINE_NEVER, copy, own);
+        err_t err = E_OK;
+        if (!list || strcmp(list, name) != 0)
+            err = names_clone(node_names(), DEADLINE_NEVER, copy, own);
         if (err)
             return err == E_FULL ? ENOSPC : EIO;
     }
@@ -77,7 +82,9 @@ static int copy_inputs(const struct task *task)
 static err_t reserve_files(const struct task *task, uint64_t bytes)
 {
     bool reserves = task->job->spec.memory_bytes;
-    return reserves ? names_reserve(node_names(), DEADLINE_NEVER, bytes, runner.node_bytes, task->scratch) : E_OK;
+    if (reserves)
+        return names_reserve(node_names(), DEADLINE_NEVER, bytes, runner.node_bytes, task->scratch);
+    return E_OK;
 }
 
 uint64_t scratch_bytes(const struct task *task)
@@ -113,7 +120,9 @@ static int make_scratch(struct task *task)
     if (task->job->spec.scratch_mib && sched_spec_note(&task->job->spec, SCHED_NOTE_TMP) &&
         scratch_soften(node_names(), DEADLINE_NEVER, task->scratch))
         return EIO;
-    int error = reserve_files(task, task->job->spec.memory_bytes) ? EIO : copy_inputs(task);
+    int error = EIO;
+    if (!reserve_files(task, task->job->spec.memory_bytes))
+        error = copy_inputs(task);
     if (!error && owner != OWNER_ADMIN && !task->view[0] && chown(task->scratch, owner, owner) != 0)
         error = errno;
     return error;

@@ -4,6 +4,7 @@
 #include <abi/posix.h>
 #include <base/assert.h>
 #include <base/format.h>
+#include <base/try.h>
 #include <idl/control.h>
 #include <images/start.h>
 #include <jobs/ending.h>
@@ -188,13 +189,12 @@ static err_t spawn_task(struct spawn s, const struct task *task, struct spawned 
 {
     struct role role;
     struct spawned process;
-    err_t err = role_share(task->job, s.deadline, &role);
-    if (err)
-        return err;
+    TRY(role_share(task->job, s.deadline, &role));
     s.service = role.service;
     s.handles[STARTUP_NAMES] = role.names;
     s.held = true;
-    if (!(err = os_spawn(&s, &process))) {
+    err_t err = os_spawn(&s, &process);
+    if (!err) {
         err = control_start_with(process.control, s.deadline, STARTUP_STDIN, STARTUP_EXTRA, role.null,
                                  runner.registration);
         if (err)
@@ -209,7 +209,9 @@ static err_t spawn_task(struct spawn s, const struct task *task, struct spawned 
 static err_t spawn_in_role(struct spawn *s, const struct task *task, struct spawned *process_out)
 {
     s->handles[STARTUP_CLUSTER] = task->job->cluster;
-    return s->task && !s->held ? spawn_task(*s, task, process_out) : spawn_alone(s, task, process_out);
+    if (s->task && !s->held)
+        return spawn_task(*s, task, process_out);
+    return spawn_alone(s, task, process_out);
 }
 
 /* Returns a handle that the caller closes, or HANDLE_NONE if the task is in no image. */
@@ -264,9 +266,12 @@ static err_t launch(const struct task *task, const char *item, enum purpose purp
     s.arguments = is_check ? make_check_arguments(&words, job) : make_arguments(&words, task);
     s.environment = make_environment(&words, task, item, purpose, notice, NULL);
     char **command = task_command(task, is_check, s.directory, s.arguments);
-    if ((s.arguments = command))
+    s.arguments = command;
+    if (s.arguments)
         base_format(path, sizeof path, "%s%s", command[0][0] == '/' ? "" : "/bin/", command[0]);
-    err_t err = command ? spawn_with_handles(&s, task, purpose, process_out) : E_NO_MEMORY;
+    err_t err = E_NO_MEMORY;
+    if (command)
+        err = spawn_with_handles(&s, task, purpose, process_out);
     free(command);
     free(words.vectors);
     if (!err && !s.held && is_task)
@@ -276,8 +281,8 @@ static err_t launch(const struct task *task, const char *item, enum purpose purp
 
 err_t task_launch(struct task *task, const char *item)
 {
-    const err_t err = directory_check(task);
-    return err ? err : launch(task, item, FOR_TASK, NULL, &task->process);
+    TRY(directory_check(task));
+    return launch(task, item, FOR_TASK, NULL, &task->process);
 }
 
 err_t health_check_launch(const struct task *task, const char *item, bool logged, struct spawned *check_out)
@@ -299,9 +304,12 @@ static err_t spawn_within(struct spawn *s, const struct task *task, struct spawn
     os_handle_close(root);
     if (err || !s->held)
         return err;
-    if ((err = control_tree(process_out->control, s->deadline, TREE_CONTAINED | TREE_VISITOR, 0, 0, 0)) ||
-        (err = control_join(process_out->control, s->deadline, task->process.process_id)) ||
-        (err = control_start(process_out->control, s->deadline)))
+    err = control_tree(process_out->control, s->deadline, TREE_CONTAINED | TREE_VISITOR, 0, 0, 0);
+    if (!err)
+        err = control_join(process_out->control, s->deadline, task->process.process_id);
+    if (!err)
+        err = control_start(process_out->control, s->deadline);
+    if (err)
         os_handle_close(process_out->control);
     return err;
 }
@@ -324,7 +332,9 @@ err_t exec_launch(const struct task *task, const struct exec *exec, struct spawn
                       .deadline = os_deadline_ms(START_MS)};
     for (uint32_t fd = 0; fd < 3; fd++)
         os_spawn_fd(&s, fd, exec->streams[fd]);
-    const err_t err = command ? spawn_within(&s, task, process_out) : E_NO_MEMORY;
+    err_t err = E_NO_MEMORY;
+    if (command)
+        err = spawn_within(&s, task, process_out);
     free(command);
     free(words.vectors);
     return err;

@@ -49,7 +49,10 @@ err_t runner_layer(uint32_t classes, struct request *r, const struct jobs_layer_
     if (task) {
         const uint32_t owner = task->job->spec.classes;
         const bool is_owner = !r->remote && may_change(classes, owner) && cluster_user(classes) == cluster_user(owner);
-        err = is_owner ? share(task, r, in, root_out) : E_NO_RIGHT;
+        if (is_owner)
+            err = share(task, r, in, root_out);
+        else
+            err = E_NO_RIGHT;
     }
     os_mutex_unlock(&runner.lock);
     return err;

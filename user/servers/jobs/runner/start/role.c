@@ -47,7 +47,8 @@ err_t role_share(struct local_job *job, uint64_t deadline, struct role *role_out
     os_mutex_lock(&job->staging);
     if (!job->role.service || copy(&job->role, role_out)) {
         role_close(&job->role);
-        if (!(err = role_open(job, deadline, true, &job->role)))
+        err = role_open(job, deadline, true, &job->role);
+        if (!err)
             err = copy(&job->role, role_out);
     }
     os_mutex_unlock(&job->staging);

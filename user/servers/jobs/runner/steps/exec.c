@@ -9,6 +9,7 @@
 #include "exec.h"
 
 #include <abi/terminal.h>
+#include <base/try.h>
 #include <idl/control.h>
 #include <idl/names.h>
 #include <idl/process.h>
@@ -31,7 +32,10 @@ static bool review(struct task *task, bool ends_all)
     if (!task->execs)
         return false;
     (void)os_spawn_service(os_deadline_ms(CALL_MS), &service);
-    for (struct running_exec **link = &task->execs, *e; (e = *link);) {
+    for (struct running_exec **link = &task->execs, *e;;) {
+        e = *link;
+        if (!e)
+            break;
         handle_t found = HANDLE_NONE;
         if (ends_all)
             (void)process_kill(service, os_deadline_ms(CALL_MS), e->process_id, SIGKILL);
@@ -83,7 +87,9 @@ bool execs_freeze(struct task *task, bool frozen)
 static err_t launch_beside(struct task *task, const struct exec *exec, struct spawned *process_out)
 {
     struct running_exec *e = malloc(sizeof *e);
-    const err_t err = e ? exec_launch(task, exec, process_out) : E_NO_MEMORY;
+    err_t err = E_NO_MEMORY;
+    if (e)
+        err = exec_launch(task, exec, process_out);
     if (err) {
         free(e);
         return err;
@@ -101,17 +107,21 @@ static err_t make_terminal(const struct spawn *role, const struct jobs_exec_in *
 {
     struct terminal_state state;
     handle_t terminals;
-    err_t err = process_terminals(role->service, role->deadline, &terminals);
-    if (err)
-        return err;
-    if (!(err = terminal_create(terminals, role->deadline, &outer[0])) &&
-        !(err = terminal_state(outer[0], role->deadline, &state, sizeof state, NULL)))
+    TRY(process_terminals(role->service, role->deadline, &terminals));
+    err_t err = terminal_create(terminals, role->deadline, &outer[0]);
+    if (!err)
+        err = terminal_state(outer[0], role->deadline, &state, sizeof state, NULL);
+    if (!err)
         err = terminal_open(terminals, role->deadline, state.number, &inner[0]);
     os_handle_close(terminals);
-    for (int fd = 1; fd < 3 && !err; fd++)
-        if (!(err = os_handle_dup(inner[0], RIGHTS_ALL, &inner[fd])))
+    for (int fd = 1; fd < 3 && !err; fd++) {
+        err = os_handle_dup(inner[0], RIGHTS_ALL, &inner[fd]);
+        if (!err)
             err = os_handle_dup(outer[0], RIGHTS_ALL, &outer[fd]);
-    return err ? err : terminal_resize(outer[0], role->deadline, in->columns, in->rows);
+    }
+    if (err)
+        return err;
+    return terminal_resize(outer[0], role->deadline, in->columns, in->rows);
 }
 
 static err_t make_pipes(const struct spawn *role, handle_t inner[3], handle_t outer[3])
@@ -126,8 +136,12 @@ static err_t make_streams(const struct task *task, const struct jobs_exec_in *in
 {
     struct spawn role = {.deadline = os_deadline_ms(CALL_MS), .handles[STARTUP_CLUSTER] = task->job->cluster};
     err_t err = os_spawn_role(&role, !(task->job->spec.classes & CLUSTER_MAY_ADMIN));
-    if (!err)
-        err = in->terminal[0] ? make_terminal(&role, in, inner, outer) : make_pipes(&role, inner, outer);
+    if (!err) {
+        if (in->terminal[0])
+            err = make_terminal(&role, in, inner, outer);
+        else
+            err = make_pipes(&role, inner, outer);
+    }
     os_handle_close(role.handles[STARTUP_NAMES]);
     os_handle_close(role.service);
     return err;
@@ -141,8 +155,12 @@ static err_t start(struct task *task, const struct jobs_exec_in *in, char *const
     handle_t outer[3] = {0};
     struct spawned process;
     err_t err = make_streams(task, in, exec.streams, outer);
-    if (!err)
-        err = task->job->spec.movable ? launch_beside(task, &exec, &process) : exec_launch(task, &exec, &process);
+    if (!err) {
+        if (task->job->spec.movable)
+            err = launch_beside(task, &exec, &process);
+        else
+            err = exec_launch(task, &exec, &process);
+    }
     for (int fd = 0; fd < 3; fd++) {
         os_handle_close(exec.streams[fd]);
         if (err)
@@ -163,7 +181,8 @@ static err_t find_task(uint32_t classes, const struct jobs_exec_in *in, struct t
     for (struct task *t = runner.tasks; t; t = t->next)
         if (t->row.job == in->job && t->row.rank == in->rank && t->phase <= PHASE_RUNNING)
             task = t;
-    if (!(*task_out = task))
+    *task_out = task;
+    if (!*task_out)
         return E_NOT_FOUND;
     if (!may_change(classes, task->job->spec.classes) || !has_permissions_of(in->authority, &task->job->spec))
         return E_NO_RIGHT;

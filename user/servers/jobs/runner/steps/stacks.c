@@ -77,7 +77,8 @@ static err_t start_if_permitted(uint32_t classes, const struct jobs_profile_in *
     size_t tasks = 0;
     ASSERT_LOCKED();
     for (const struct task *t = runner.tasks; t; t = t->next) {
-        tasks += is_wanted(t, in->job);
+        if (is_wanted(t, in->job))
+            tasks++;
         if (is_wanted(t, in->job) && t->phase == PHASE_RUNNING)
             job = t->job;
     }
@@ -86,7 +87,9 @@ static err_t start_if_permitted(uint32_t classes, const struct jobs_profile_in *
     if (!may_change(classes, job->spec.classes) || !has_permissions_of(in->authority, &job->spec))
         return E_NO_RIGHT;
     char **words = make_arguments(in, tasks);
-    const err_t err = words ? start(classes, job, words, out) : E_NO_MEMORY;
+    err_t err = E_NO_MEMORY;
+    if (words)
+        err = start(classes, job, words, out);
     free(words);
     return err;
 }

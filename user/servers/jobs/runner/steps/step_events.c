@@ -10,6 +10,7 @@
 #include <abi/file.h>
 #include <abi/inotify.h>
 #include <base/assert.h>
+#include <base/try.h>
 #include <idl/file.h>
 #include <idl/inotify.h>
 #include <jobs/step_table.h>
@@ -45,7 +46,9 @@ static void unwatch_file(struct steps_watch *w, enum step_file file)
 /* E_NO_ENTRY: the task has had no step. */
 static err_t watch_files(struct steps_watch *w)
 {
-    err_t err = queue ? E_OK : inotify_create(node_names(), DEADLINE_NEVER, NULL, &queue);
+    err_t err = E_OK;
+    if (!queue)
+        err = inotify_create(node_names(), DEADLINE_NEVER, NULL, &queue);
     for (enum step_file file = 0; file < STEP_FILES && !err; file++)
         err = watch_file(w, file);
     if (!err)
@@ -77,8 +80,9 @@ static err_t take_events(void)
     struct inotify_event event;
     for (uint32_t ready, bytes;;) {
         err_t err = file_poll(queue, DEADLINE_NEVER, POLL_READABLE, WAKE_BIT, notification, &ready);
-        if (err || !ready || (err = file_read(queue, DEADLINE_NEVER, 0, sizeof events, events, sizeof events, &bytes)))
+        if (err || !ready)
             return err;
+        TRY(file_read(queue, DEADLINE_NEVER, 0, sizeof events, events, sizeof events, &bytes));
         for (size_t at = 0; at + sizeof event <= bytes; at += sizeof event + event.len) {
             memcpy(&event, events + at, sizeof event);
             note_event(&event);

@@ -57,15 +57,16 @@ static bool open_table(const struct task *task, uint32_t flags, struct step_tabl
 /* False: it is worth another try. */
 static bool store(struct batch *b)
 {
-    const int error =
-        format_level() < LEVEL_STEP_HISTORY ? 0 : step_history_append(b->job, b->token, b->reader, &b->list);
+    int error = 0;
+    if (format_level() >= LEVEL_STEP_HISTORY)
+        error = step_history_append(b->job, b->token, b->reader, &b->list);
     return !error || error == ENOENT || error == EROFS;
 }
 
 static void backlog_thread(void)
 {
     os_mutex_lock(&backlog.lock);
-    for (struct batch *b; (b = backlog.batches); free(b)) {
+    for (struct batch *b = backlog.batches; b; b = backlog.batches) {
         backlog.batches = b->next;
         os_mutex_unlock(&backlog.lock);
         while (!store(b))
@@ -73,6 +74,7 @@ static void backlog_thread(void)
         free(b->list.records);
         os_mutex_lock(&backlog.lock);
         backlog.records -= b->list.capacity;
+        free(b);
     }
     ASSERT(!backlog.records);
     os_mutex_unlock(&backlog.lock);

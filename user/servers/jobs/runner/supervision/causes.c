@@ -146,8 +146,12 @@ err_t runner_ending(uint32_t classes, struct request *r, const struct jobs_endin
     const struct task *task = runner.tasks;
     while (task && (task->row.job != in->job || task->row.allocation != in->allocation))
         task = task->next;
-    if (task && task->phase >= PHASE_RUNNING)
-        err = may_look_into(classes, task->job->spec.classes) ? answer(task, r, in->status, out) : E_NO_RIGHT;
+    if (task && task->phase >= PHASE_RUNNING) {
+        if (may_look_into(classes, task->job->spec.classes))
+            err = answer(task, r, in->status, out);
+        else
+            err = E_NO_RIGHT;
+    }
     os_mutex_unlock(&runner.lock);
     return err;
 }

@@ -110,7 +110,8 @@ void health_watch(struct task *task, const char *item)
             return;
         bool decides = has_passed ? failures == health.retries - 1 : now_ns() >= healthy_by;
         bool explains = has_passed ? failures > 0 : now_ns() >= explain_at;
-        explain_at = explains ? DEADLINE_NEVER : explain_at;
+        if (explains)
+            explain_at = DEADLINE_NEVER;
         enum detail logged = NOTHING;
         if (decides || explains)
             logged = FAILURE_AND_OUTPUT;
@@ -124,9 +125,12 @@ void health_watch(struct task *task, const char *item)
         has_passed |= result == PASSED;
         failures = result == PASSED ? 0 : failures + (result == FAILED);
         gives_up = has_passed ? failures >= health.retries : decides;
-        if (gives_up && !has_passed && (is_waived = waive(task))) {
-            gives_up = false;
-            healthy_by = DEADLINE_NEVER;
+        if (gives_up && !has_passed) {
+            is_waived = waive(task);
+            if (is_waived) {
+                gives_up = false;
+                healthy_by = DEADLINE_NEVER;
+            }
         }
         publish(task, has_passed ? !failures : is_waived, gives_up);
         interval_ms = has_passed || is_waived

@@ -78,7 +78,8 @@ static uint64_t measure_task(struct task *task, uint32_t *busy_tasks)
     if (!task->stop_cause)
         task->scratch_bytes = scratch_bytes(task);
     memory_bytes += task->scratch_bytes;
-    peak_bytes = peak_bytes > memory_bytes ? peak_bytes : memory_bytes;
+    if (peak_bytes <= memory_bytes)
+        peak_bytes = memory_bytes;
     if (peak_bytes > task->usage.peak_bytes)
         task->usage.peak_bytes = peak_bytes;
     enforce_limit(task, memory_bytes);
@@ -128,7 +129,9 @@ uint64_t measure_scratch(struct sched_scratch *offer)
     bool in_memory;
     if (now_ns() < due)
         return due;
-    const err_t err = node_names_renew() ? scratch_capacity(node_names(), DEADLINE_NEVER, &bytes, &in_memory) : E_GONE;
+    err_t err = E_GONE;
+    if (node_names_renew())
+        err = scratch_capacity(node_names(), DEADLINE_NEVER, &bytes, &in_memory);
     const uint32_t mib = (uint32_t)(bytes >> 20), slack = mib / SCRATCH_SLACK;
     if (!err && (mib < offer->mib || mib - offer->mib > 2 * slack || in_memory != offer->in_memory))
         *offer = (struct sched_scratch){mib - slack, in_memory};

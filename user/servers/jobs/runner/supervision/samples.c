@@ -32,13 +32,14 @@ static bool has_space(void)
 static void store_thread(void)
 {
     os_mutex_lock(&runner.lock);
-    for (struct series_copy *copy; (copy = waiting); free(copy)) {
+    for (struct series_copy *copy = waiting; copy; copy = waiting) {
         os_mutex_unlock(&runner.lock);
         if (has_space())
             (void)series_store(copy->job, copy->token, &copy->series);
         os_mutex_lock(&runner.lock);
         waiting = copy->next;
         waiting_count--;
+        free(copy);
     }
     ASSERT(!waiting_count);
     waiting_end = &waiting;

@@ -38,8 +38,12 @@ err_t runner_signal(uint32_t classes, const struct jobs_signal_in *in, uint32_t 
         has_missed |= task->phase < PHASE_RUNNING && task->arrival && task->arrival->is_reported;
         if (task->phase != PHASE_RUNNING)
             continue;
-        err = may_change(classes, task->job->spec.classes) ? send(task, in->number, in->target) : E_NO_RIGHT;
-        *tasks_out += !err;
+        if (may_change(classes, task->job->spec.classes))
+            err = send(task, in->number, in->target);
+        else
+            err = E_NO_RIGHT;
+        if (!err)
+            (*tasks_out)++;
         has_missed |= err == E_AGAIN;
     }
     os_mutex_unlock(&runner.lock);
