@@ -59,7 +59,7 @@ class Workload:
         self.cluster, self.seed, self.limit_s = cluster, seed, limit_s
         self.files = {node: [File(f"{FOLDER}/{node}-{lines}", lines) for lines in LINES] for node in nodes}
         self.logs = {node: Log(f"{FOLDER}/{node}-log") for node in nodes}
-        self.inspector = nodes[-1]  # the first node has the ring's manager, and mostly the leader
+        self.inspector = nodes[-1]  # the first node has the roster's manager, and mostly the leader
         self.problems: list[str] = []
         self.successes = dict.fromkeys(nodes, 0)
         self.needs_scrub = False  # a disk was damaged where no read may come

@@ -3,8 +3,8 @@
 
 #include <abi/types.h>
 
-#define FS_STORES_MAX      88u   /* in a ring with one store on each node */
-#define FS_MEMBERS_MAX     1280u /* in any ring */
+#define FS_STORES_MAX      88u   /* in a roster with one store on each node */
+#define FS_MEMBERS_MAX     1280u /* in any roster */
 #define FS_DISK_NAME_BYTES 48u
 
 /* For file.lock: the owner of a writable shared mapping. It conflicts only with such a mapping on another node. */
@@ -26,7 +26,7 @@ enum fs_health {
 struct fs_status {
     uint32_t health; /* enum fs_health */
     uint32_t epoch;
-    uint32_t replicas;           /* copies that the ring places */
+    uint32_t replicas;           /* copies that the roster places */
     uint32_t available_replicas; /* reachable copies of the worst-placed data */
     uint32_t in_memory;          /* 1: no node has a data partition */
     uint32_t store_count;
@@ -40,7 +40,7 @@ enum fs_store_state {
     FS_STORE_DOWN = 4,
     FS_STORE_FAILED = 5, /* its disk reports errors, or its index is corrupt */
     FS_STORE_LOST = 6,   /* its node now has another disk */
-    FS_STORE_SPARE = 7,  /* not in the ring */
+    FS_STORE_SPARE = 7,  /* not in the roster */
     FS_STORE_FOREIGN = 8 /* holds another file system, and is left alone */
 };
 

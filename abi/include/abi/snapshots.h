@@ -15,7 +15,7 @@ enum fs_snapshot_kind {
     FS_SNAPSHOT_TEMPORARY = 4 /* it expires when nobody has had its directory open for a minute */
 };
 
-/* Also stored, in the ring. */
+/* Also stored, in the roster. */
 struct fs_snapshot {
     uint64_t created_ns; /* calendar time */
     uint32_t epoch;      /* its number; later snapshots have higher ones */

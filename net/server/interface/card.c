@@ -6,8 +6,8 @@
 #include "../tcp/flow.h"
 #include "floating.h"
 #include "frames.h"
-#include "loans.h"
 #include "nic_choice.h"
+#include "residents.h"
 #include "send_pool.h"
 
 #include <abi/netdev.h>
@@ -42,7 +42,7 @@ static void free_rings(void)
     if (!card.memory.at)
         return;
     card.lost += card.shared->rx_dropped + card.shared->tx_dropped;
-    loans_end();
+    residents_end();
     send_pool_end();
     os_memory_destroy(&card.memory);
 }
@@ -64,7 +64,7 @@ static err_t make_rings(uint32_t version)
     const bool is_large = version >= NETDEV_VERSION_OFFLOADS && heap_bytes() >= LARGE_HEAP_BYTES;
     const uint32_t capacity = is_large ? LARGE_RING_BYTES : NETDEV_RING_BYTES;
     uint32_t rx_bytes = capacity, pool_bytes = 0;
-    if (version == NETDEV_VERSION_POOL) { /* on a large node, a connection's whole window can be on loan */
+    if (version == NETDEV_VERSION_POOL) { /* on a large node, a connection's whole window can be resident */
         rx_bytes = 2 * (is_large ? TCP_WND : capacity);
         pool_bytes = send_pool_wanted_bytes();
     }
@@ -81,7 +81,7 @@ static err_t make_rings(uint32_t version)
     ring_create(&card.shared->tx, capacity);
     ring_attach(&card.rx, &card.shared->rx, bytes, rx_bytes, true);
     ring_attach(&card.tx, &card.shared->tx, bytes + rx_bytes, capacity, false);
-    loans_start(&card.rx, rx_bytes - capacity);
+    residents_start(&card.rx, rx_bytes - capacity);
     send_pool_start(&card.tx, bytes + rx_bytes + capacity, pool_bytes);
     return E_OK;
 }

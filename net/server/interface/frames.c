@@ -3,7 +3,7 @@
 
 #include "../../peer/peer.h"
 #include "../server.h"
-#include "loans.h"
+#include "residents.h"
 #include "send_pool.h"
 
 #include <abi/netdev.h>
@@ -114,7 +114,7 @@ static uint16_t tcp_data_at(const uint8_t frame[HEADERS_MAX])
     return (uint16_t)(tcp - frame + LWIP_MAX(TCPH_HDRLEN_BYTES((const struct tcp_hdr *)tcp), TCP_HLEN));
 }
 
-/* A copy of the headers of a large TCP frame, followed by a loan of its data. NULL: the frame has to be copied. */
+/* A copy of the headers of a large TCP frame, followed by a resident of its data. NULL: the frame has to be copied. */
 static struct pbuf *borrow_frame(const struct ring_end *rx, const struct record_head *head, uint32_t rest, uint32_t end)
 {
     const uint32_t bytes = ADDRESS_BYTES + end - rest;
@@ -125,7 +125,7 @@ static struct pbuf *borrow_frame(const struct ring_end *rx, const struct record_
         return NULL;
     if (frame_is_tcp(p->payload, p->len)) {
         p->tot_len = p->len = tcp_data_at(p->payload);
-        data = loan_take(rest + p->len - ADDRESS_BYTES, (uint16_t)(bytes - p->len));
+        data = resident_take(rest + p->len - ADDRESS_BYTES, (uint16_t)(bytes - p->len));
     }
     if (!data) {
         pbuf_free(p);
@@ -163,7 +163,7 @@ bool frame_take(struct ring_end *rx, uint32_t bytes)
     struct pbuf *p = is_ours ? borrow_frame(rx, &head, rest, bytes) : NULL;
     if (is_ours && !p)
         p = copy_frame(rx, &head, rest, bytes);
-    loans_pass(bytes);
+    residents_pass(bytes);
     if (!p)
         return !is_ours;
     net.received_frames++;

@@ -1,6 +1,6 @@
 /* TCP sockets on lwIP's raw interface. lwIP frees a pcb by itself before it calls `failed`. */
 #include "../interface/floating.h"
-#include "../interface/loans.h"
+#include "../interface/residents.h"
 #include "../sockets/socket.h"
 
 enum { TIME_WAIT_MAX = 256, HALF_OPEN_MAX = 255 };
@@ -66,7 +66,7 @@ static lwip_err_t received(void *context, struct tcp_pcb *pcb, struct pbuf *p, l
         return ERR_OK;
     }
     if (data && input_adopt(s, data)) {
-        loan_follow(data, &s->input_last->data);
+        resident_follow(data, &s->input_last->data);
         flow_received(pcb, p->tot_len, s->input_bytes);
         pbuf_ref(data);
         pbuf_free(p);

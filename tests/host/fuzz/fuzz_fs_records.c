@@ -1,4 +1,4 @@
-/* What /data keeps in registers and in its ring: any bytes are rejected, or decoded within their bounds. */
+/* What /data keeps in registers and in its roster: any bytes are rejected, or decoded within their bounds. */
 #include "files/contents/patch.h"
 #include "files/names/birth.h"
 #include "files/names/directory.h"
@@ -10,17 +10,17 @@ static bool lies_within(struct slice part, struct slice whole)
     return !part.bytes || (first >= start && first + part.bytes <= start + whole.bytes);
 }
 
-static void try_ring(struct slice bytes)
+static void try_roster(struct slice bytes)
 {
-    struct ring *ring = ring_decode(bytes);
-    if (!ring)
+    struct roster *roster = roster_decode(bytes);
+    if (!roster)
         return;
-    struct buffer *again = ring_encode(ring);
+    struct buffer *again = roster_encode(roster);
     MUST(again->bytes == bytes.bytes);
     for (uint64_t id = 1; id < 8; id++)
-        MUST(ring_place(ring, id).count <= PAXOS_ACCEPTORS_MAX);
+        MUST(roster_place(roster, id).count <= PAXOS_ACCEPTORS_MAX);
     buffer_drop(again);
-    release(ring);
+    release(roster);
 }
 
 static void try_patches(struct slice patches)
@@ -66,7 +66,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
     struct paxos_history history;
     if (paxos_history_decode(&history, data, bytes))
         MUST(paxos_history_bytes(&history) <= bytes);
-    try_ring(input);
+    try_roster(input);
     try_inode(input);
     return 0;
 }

@@ -39,8 +39,12 @@ static void make_sockets(struct input *in, handle_t *slot)
     static const uint32_t types[] = {SOCKET_STREAM, SOCKET_DATAGRAM, SOCKET_PACKETS};
     const uint32_t family = families[input_byte(in) % 4], type = types[input_byte(in) % 3];
     handle_t first, second = HANDLE_NONE;
-    if (family ? net_open(server, IN_BACKGROUND, family, type, &first)
-               : net_pair(server, IN_BACKGROUND, type, &first, &second))
+    err_t err;
+    if (family)
+        err = net_open(server, IN_BACKGROUND, family, type, &first);
+    else
+        err = net_pair(server, IN_BACKGROUND, type, &first, &second);
+    if (err)
         return;
     replace(slot, first);
     if (second)

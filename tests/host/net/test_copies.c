@@ -1,4 +1,4 @@
-/* TCP data that is not copied between the server and the driver: the pool, and loans from the receive ring. */
+/* TCP data that is not copied between the server and the driver: the pool, and residents from the receive ring. */
 #include "streams.h"
 
 enum { MIB = 1 << 20 };

@@ -23,12 +23,12 @@ static bool has_daily(const char *date)
 {
     char name[32];
     snprintf(name, sizeof name, "daily-%s", date);
-    return ring_snapshot_named(on(1)->ring, name);
+    return roster_snapshot_named(on(1)->roster, name);
 }
 
 static uint32_t count_snapshots(void)
 {
-    return on(1)->ring->snapshots.count;
+    return on(1)->roster->snapshots.count;
 }
 
 void scenario_wrong_dates(void)
@@ -107,11 +107,11 @@ void scenario_long_repair(void)
         (void)take_snapshot(on(1), name);
     } while (usage_on(3).chunks < usage_on(1).chunks);
     host_log(on(1), "the repair took %u minutes", minutes);
-    EXPECT(minutes > 2 && usage_on(3).registers + 1 >= usage_on(1).registers && ring_changing(on(1)->ring));
+    EXPECT(minutes > 2 && usage_on(3).registers + 1 >= usage_on(1).registers && roster_changing(on(1)->roster));
 
     pause_for(5 * MINUTE);
     world.lost_object = 0;
-    for (minutes = 0; ring_changing(on(1)->ring); pause_for(MINUTE)) { /* only the gaps are visited again */
+    for (minutes = 0; roster_changing(on(1)->roster); pause_for(MINUTE)) { /* only the gaps are visited again */
         EXPECT(++minutes <= 3);
         snprintf(name, sizeof name, "t%u", minutes);
         (void)take_snapshot(on(1), name);

@@ -384,8 +384,8 @@ static void replace_cluster(void)
         power_off(node);
         world.nodes[node].drained = false;
     }
-    world.ring = NULL;
-    world.ring_revision = 0;
+    world.roster = NULL;
+    world.roster_revision = 0;
     start_cluster(3 + (uint32_t)below(3), DISK_BYTES, false);
     OK(volume_open(on(1)));
 }

@@ -127,7 +127,7 @@ static uint64_t count_prepares(uint32_t from, const struct envelope *e)
 void scenario_crowd_of_readers(void)
 {
     start_crowd(NODES_MAX / 2);
-    missed_by = ring_place(on(1)->ring, ROOT_INODE).replicas[0].node;
+    missed_by = roster_place(on(1)->roster, ROOT_INODE).replicas[0].node;
     world.delay_of = lose_accepts;
     OK(write_file(on(world.count), "input", 0, pattern(0, LINE_BYTES)));
     world.delay_of = count_prepares;

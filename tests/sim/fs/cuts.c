@@ -75,7 +75,7 @@ void scenario_power_cuts(void)
         }
     }
     EXPECT(on(1)->drives[0].replica.store->format->version == 2);
-    EXPECT(on(1)->ring->epoch == 1); /* it was never in doubt */
+    EXPECT(on(1)->roster->epoch == 1); /* it was never in doubt */
     expect_no_garbage(on(1), 0);
 }
 

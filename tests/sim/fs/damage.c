@@ -207,7 +207,7 @@ static void repair_with_garbled_writes(void)
 void scenario_bad_sectors(void)
 {
     start_with_samples(3);
-    uint32_t epoch = on(1)->ring->epoch;
+    uint32_t epoch = on(1)->roster->epoch;
     for (enum structure kind = 0; kind < STRUCTURES; kind++) {
         struct place place;
         enum sector_fault fault = SECTOR_FLIPPED + below(kind == LOG_GROUP ? 4 : 5);
@@ -237,7 +237,7 @@ void scenario_bad_sectors(void)
     restart_everything();
     expect_file(on(2), "recent", pattern(STRUCTURES, 100));
     await_health(on(1));
-    EXPECT(on(1)->ring->epoch == epoch);
+    EXPECT(on(1)->roster->epoch == epoch);
     expect_no_garbage(on(1), 0);
 }
 
@@ -270,7 +270,7 @@ void scenario_read_errors(void)
     start_with_samples(3);
     OK(write_file(on(1), "large", 0, data));
     await_health(on(1));
-    uint32_t epoch = on(1)->ring->epoch;
+    uint32_t epoch = on(1)->roster->epoch;
     const struct disk *third = &world.nodes[3].disk;
     const uint8_t *at = memmem(third->medium, third->bytes, slice_from(data, 3 * CHUNK_BYTES).at, 64);
     /* Format 1 rewrites a chunk in place, so it stays degraded unless the disk remaps the sector. */
@@ -286,7 +286,7 @@ void scenario_read_errors(void)
     expect_file(on(3), "large", data);
     expect_samples(1);
     await_health(on(1));
-    EXPECT(on(1)->ring->epoch == epoch);
+    EXPECT(on(1)->roster->epoch == epoch);
 }
 
 enum forgetting {
@@ -386,9 +386,9 @@ static void forget_a_promise(void)
 {
     struct call call;
     struct event answered = {0};
-    struct paxos_ballot low = {on(1)->ring->epoch, 1, 1}, high = {low.epoch, 2, 1};
+    struct paxos_ballot low = {on(1)->roster->epoch, 1, 1}, high = {low.epoch, 2, 1};
     struct rpc_header header = {.op = RPC_PREPARE, .epoch = low.epoch, .object = 77};
-    header.store = members_on_node(&on(1)->ring->current, number_of(2))->store;
+    header.store = members_on_node(&on(1)->roster->current, number_of(2))->store;
     power_off(2);
     uint8_t *image = take_image(2);
     power_on(2);
@@ -486,7 +486,7 @@ void scenario_doubt_during_eviction(void)
     OK(volume_open(on(2)));
     OK(sweep_everywhere(on(1), FS_REPAIR));
     await_health(on(1));
-    EXPECT(on(1)->ring->current.count == 3);
+    EXPECT(on(1)->roster->current.count == 3);
     expect_all_copies();
 }
 
@@ -511,7 +511,7 @@ void scenario_leaving(void)
     for (uint32_t node = 1; node <= 3; node++) {
         find_structures(node, CHUNK_BODY, &places);
         EACH (const struct place, place, places) {
-            struct placement placement = ring_place(on(1)->ring, place->id);
+            struct placement placement = roster_place(on(1)->roster, place->id);
             for (uint32_t i = 0; i < placement.count; i++)
                 if (placement.replicas[i].node == number_of(4))
                     damage_block(node, place->blocks[0], SECTOR_GARBLED);
@@ -520,7 +520,7 @@ void scenario_leaving(void)
     set_counters(SLICE_OF(counter));
     world.nodes[4].drained = true;
     await_health(on(1));
-    EXPECT(on(1)->ring->current.count == 3);
+    EXPECT(on(1)->roster->current.count == 3);
     power_off(4);
     restart(1);
     expect_samples(1);
@@ -532,7 +532,7 @@ void scenario_leaving(void)
     pause_for(30 * SECOND);
     power_on(3);
     await_health(on(1));
-    EXPECT(on(1)->ring->current.count == 4);
+    EXPECT(on(1)->roster->current.count == 4);
     for (uint64_t id = FIRST_COUNTER; id < FIRST_COUNTER + COUNTERS; id++) {
         struct value *value;
         OK(register_read(on(4), id, &value));
@@ -567,7 +567,7 @@ void scenario_last_copy(void)
     scrub();
     pause_for(60 * SECOND);
     await_health(on(1));
-    EXPECT(on(1)->ring->current.count == 3 && on(3)->drives[0].replica.store->id != identity);
+    EXPECT(on(1)->roster->current.count == 3 && on(3)->drives[0].replica.store->id != identity);
     expect_all_copies();
     free(image);
 }
@@ -587,11 +587,12 @@ void scenario_late_erasing(void)
     power_on(3);
     pause_for(40 * SECOND);
     await_health(on(1));
-    EXPECT(on(1)->ring->current.count == 4 && on(4)->drives[0].replica.store->id != identity);
+    EXPECT(on(1)->roster->current.count == 4 && on(4)->drives[0].replica.store->id != identity);
     expect_all_copies();
 }
 
-/* A new store of format 1 fails while it joins, and the ring settles on two. /data is not healthy until it is back. */
+/* A new store of format 1 fails while it joins, and the roster settles on two. /data is not healthy until it is back.
+ */
 void scenario_erased_spare(void)
 {
     struct fs_store_row sum;
@@ -604,18 +605,18 @@ void scenario_erased_spare(void)
         pause_for(MILLISECOND);
     pause_for(50 * MILLISECOND);
     world.nodes[3].disk.broken = true;
-    while (on(1)->ring->current.count != 2)
+    while (on(1)->roster->current.count != 2)
         pause_for(SECOND);
     uint64_t identity = on(3)->drives[0].replica.store->id;
     world.nodes[3].disk.broken = false;
     while (!on(3)->drives[0].replica.store->format)
         pause_for(SECOND / 10);
-    for (uint64_t deadline = host_now() + 20 * SECOND; on(1)->ring->target.count == 2; pause_for(SECOND / 10)) {
+    for (uint64_t deadline = host_now() + 20 * SECOND; on(1)->roster->target.count == 2; pause_for(SECOND / 10)) {
         struct fs_status status = status_of(on(1), &sum);
         EXPECT(status.health != FS_HEALTHY && host_now() < deadline);
     }
     await_health(on(1));
-    EXPECT(on(1)->ring->current.count == 3 && on(3)->drives[0].replica.store->id != identity);
+    EXPECT(on(1)->roster->current.count == 3 && on(3)->drives[0].replica.store->id != identity);
     expect_all_copies();
 }
 

@@ -79,13 +79,13 @@ static void drain_and_wipe(uint32_t node)
 
 static bool is_in_target(uint32_t node)
 {
-    OK(ring_refresh(on(1)));
-    return members_on_node(&on(1)->ring->target, number_of(node)) != NULL;
+    OK(roster_refresh(on(1)));
+    return members_on_node(&on(1)->roster->target, number_of(node)) != NULL;
 }
 
 static void reboot_without_moving_data(uint32_t node)
 {
-    uint32_t epoch = on(1)->ring->epoch;
+    uint32_t epoch = on(1)->roster->epoch;
     ask(node, FS_DEPART_KEEP_DATA);
     world.nodes[node].drained = true;
     pause_for(10 * SECOND);
@@ -94,7 +94,7 @@ static void reboot_without_moving_data(uint32_t node)
     power_on(node);
     await_health(on(1));
     world.nodes[node].drained = false;
-    EXPECT(on(1)->ring->epoch == epoch);
+    EXPECT(on(1)->roster->epoch == epoch);
 }
 
 void scenario_departure(void)
@@ -106,7 +106,7 @@ void scenario_departure(void)
     reboot_without_moving_data(4);
     drain_and_wipe(4);
     drain_and_wipe(5);
-    drain_and_wipe(3); /* which stays in the ring */
+    drain_and_wipe(3); /* which stays in the roster */
     expect_files(count);
     char reason[32];
     snprintf(reason, sizeof reason, "node %u ", number_of(3));

@@ -1,4 +1,4 @@
-/* Concurrent clients under power cuts, garbled writes, failing transfers, pauses, partitions, message loss and ring
+/* Concurrent clients under power cuts, garbled writes, failing transfers, pauses, partitions, message loss and roster
  * changes. Each seed adds one kind of lasting fault, of which three replicas must survive any number. */
 #include "linear.h"
 #include "quorum/handover.h"
@@ -76,7 +76,12 @@ static void use_register(struct fs *fs)
     struct number_record record = {{RECORD_VERSION, RECORD_COUNTER}, 0};
     struct value *value;
     const uint64_t id = FIRST_REGISTER + which;
-    if (below(4) ? register_read_leased(fs, &id, 1, &value) : register_read(fs, id, &value))
+    err_t err;
+    if (below(4))
+        err = register_read_leased(fs, &id, 1, &value);
+    else
+        err = register_read(fs, id, &value);
+    if (err)
         return;
     slice_get(value->payload, &record, sizeof record);
     record_read_result(which, invoked, record.number);

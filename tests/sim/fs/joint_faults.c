@@ -79,7 +79,7 @@ static void writer_task(struct fs *fs)
         writer++;
     writers[writer].server = fs;
     while (!is_ending) {
-        if (fs->ring)
+        if (fs->roster)
             write_until_failure(fs, writer);
         pause_for(below(SECOND / 10));
     }

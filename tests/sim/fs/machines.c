@@ -117,7 +117,7 @@ static void network_task(struct fs *unused)
 
 static void join_task(struct fs *fs)
 {
-    while (!fs->ring && ring_refresh(fs) != E_NOT_FOUND)
+    while (!fs->roster && roster_refresh(fs) != E_NOT_FOUND)
         pause_for(SECOND);
 }
 
@@ -199,21 +199,21 @@ err_t reach_raft(const struct fs *fs)
     return world.nodes[machine_of(fs->node)].isolated ? E_UNKNOWN : E_OK;
 }
 
-err_t host_ring_get(struct fs *fs, struct buffer **ring, uint64_t *revision)
+err_t host_roster_get(struct fs *fs, struct buffer **roster, uint64_t *revision)
 {
     TRY(reach_raft(fs));
-    *ring = buffer_hold(world.ring);
-    *revision = world.ring_revision;
-    return world.ring ? E_OK : E_NOT_FOUND;
+    *roster = buffer_hold(world.roster);
+    *revision = world.roster_revision;
+    return world.roster ? E_OK : E_NOT_FOUND;
 }
 
-err_t host_ring_put(struct fs *fs, struct slice ring, uint64_t if_revision)
+err_t host_roster_put(struct fs *fs, struct slice roster, uint64_t if_revision)
 {
     TRY(reach_raft(fs));
-    if (if_revision != world.ring_revision)
+    if (if_revision != world.roster_revision)
         return E_CONFLICT;
-    world.ring = buffer_join(ring, NO_BYTES);
-    world.ring_revision++;
+    world.roster = buffer_join(roster, NO_BYTES);
+    world.roster_revision++;
     return reach_raft(fs);
 }
 

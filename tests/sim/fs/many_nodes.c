@@ -1,5 +1,5 @@
-/* Large clusters, in which only the nodes of the ring do routine work. */
-#include "mappings/loans.h"
+/* Large clusters, in which only the nodes of the roster do routine work. */
+#include "mappings/kept_states.h"
 #include "quorum/broadcast.h"
 #include "sim.h"
 
@@ -105,15 +105,15 @@ static uint64_t stored_chunks(void)
 
 static void client_reboots(uint32_t client)
 {
-    const uint32_t epoch = on(1)->ring->epoch;
+    const uint32_t epoch = on(1)->roster->epoch;
     begin_counting();
-    rpc_peer_failed(on(on(1)->ring->current.at[0].node), client); /* their connection breaks */
+    rpc_peer_failed(on(on(1)->roster->current.at[0].node), client); /* their connection breaks */
     reboot(client, false);
     pause_for(SETTLING + 5 * SECOND);
     print_traffic("30 s with a client's reboot");
-    EXPECT(!traffic.of_op[RPC_SWEEP] && on(1)->ring->epoch == epoch);
-    EXPECT(clients_reached() <= (world.count > RING_HOSTS_MAX ? SPARES_ASKED : 0) + 2);
-    EXPECT(traffic.messages <= 6 * (members_hosts(&on(1)->ring->current) + clients_reached()));
+    EXPECT(!traffic.of_op[RPC_SWEEP] && on(1)->roster->epoch == epoch);
+    EXPECT(clients_reached() <= (world.count > ROSTER_HOSTS_MAX ? SPARES_ASKED : 0) + 2);
+    EXPECT(traffic.messages <= 6 * (members_hosts(&on(1)->roster->current) + clients_reached()));
 }
 
 /* ---- nine nodes that work as a large cluster ---- */
@@ -141,17 +141,17 @@ static void quota_is_divided(uint32_t client)
     OK(write_as(on(client), OWNER_ACCOUNT_FIRST, "first", 0, 1));
     begin_counting();
     OK(write_as(on(client), OWNER_ACCOUNT_FIRST, "second", 0, WRITTEN));
-    EXPECT(traffic.of_op[RPC_USAGE] / on(1)->ring->current.count >= WRITTEN / (LIMIT / NODES_MAX) - 1);
+    EXPECT(traffic.of_op[RPC_USAGE] / on(1)->roster->current.count >= WRITTEN / (LIMIT / NODES_MAX) - 1);
 }
 
 /* Nodes 8 and 9 hear nothing while all stores that they know are replaced. */
-static void ring_is_replaced(void)
+static void roster_is_replaced(void)
 {
     struct fs_store_row sum;
     for (uint32_t node = 5; node <= 7; node++)
         reboot(node, true);
     pause_for(SETTLING);
-    EXPECT(members_hosts(&on(1)->ring->target) == 6);
+    EXPECT(members_hosts(&on(1)->roster->target) == 6);
     for (uint32_t node = 2; node <= 4; node++)
         world.nodes[node].drained = true;
     begin_counting();
@@ -179,7 +179,7 @@ void scenario_clients(void)
     idle_reader_is_not_recalled(8, 9);
     quota_is_divided(9);
     pause_for(SETTLING);
-    ring_is_replaced();
+    roster_is_replaced();
     for (uint32_t node = 1; node <= world.count; node++)
         expect_own(9, node);
 }
@@ -266,17 +266,18 @@ static void arbiter_is_lost(void)
 
 static void store_is_lost(void)
 {
-    const uint32_t epoch = on(1)->ring->epoch, victim = on(1)->ring->current.at[below(RING_HOSTS_MAX)].node;
+    const uint32_t epoch = on(1)->roster->epoch, victim = on(1)->roster->current.at[below(ROSTER_HOSTS_MAX)].node;
     begin_counting();
     reboot(victim, true);
     await_health(on(1));
     print_traffic("a store's reboot");
-    EXPECT(on(1)->ring->epoch == epoch && traffic.of_op[RPC_SWEEP] && clients_reached() < RING_HOSTS_MAX);
+    EXPECT(on(1)->roster->epoch == epoch && traffic.of_op[RPC_SWEEP] && clients_reached() < ROSTER_HOSTS_MAX);
     power_off(victim);
     await_health(on(1));
     power_on(victim);
     await_health(on(1));
-    EXPECT(members_hosts(&on(1)->ring->current) == RING_HOSTS_MAX && !members_on_node(&on(1)->ring->current, victim));
+    EXPECT(members_hosts(&on(1)->roster->current) == ROSTER_HOSTS_MAX &&
+           !members_on_node(&on(1)->roster->current, victim));
 }
 
 void scenario_thousand_nodes(void)
@@ -288,7 +289,7 @@ void scenario_thousand_nodes(void)
     for (uint32_t node = 5; node <= world.count; node += 5)
         world.nodes[node].disk.in_memory = false;
     OK(make_directory(on(1), "results"));
-    EXPECT(members_hosts(&on(1)->ring->current) == RING_HOSTS_MAX);
+    EXPECT(members_hosts(&on(1)->roster->current) == ROSTER_HOSTS_MAX);
     run_on_all("creating a file on each node", write_own);
     await_health(on(1));
     pause_for(15 * SETTLING); /* until the manager has asked each node once */

@@ -34,10 +34,10 @@ static struct fs_status expect_state(uint32_t stores, uint32_t replicas, enum fs
 {
     pause_for(3 * MINUTE);
     const struct fs_status s = status_of(on(node), &(struct fs_store_row){0});
-    const struct ring *ring = on(node)->ring;
-    if (ring_changing(ring) || ring->current.count != stores || s.replicas != replicas || s.health != health)
-        fail("%u stores, %u replicas and health %u instead of %u, %u and %u", ring->current.count, s.replicas, s.health,
-             stores, replicas, health);
+    const struct roster *roster = on(node)->roster;
+    if (roster_changing(roster) || roster->current.count != stores || s.replicas != replicas || s.health != health)
+        fail("%u stores, %u replicas and health %u instead of %u, %u and %u", roster->current.count, s.replicas,
+             s.health, stores, replicas, health);
     for (uint32_t file = 0; file < files; file++)
         expect_file(on(node), name_of(file).text, pattern(file, FILE_BYTES));
     return s;
@@ -88,8 +88,8 @@ static void lose_the_log_disk(void)
 {
     power_off(node);
     blank_disk(node);
-    world.ring = NULL;
-    world.ring_revision = 0;
+    world.roster = NULL;
+    world.roster_revision = 0;
     array_free(&world.marks);
     if (below(2)) {
         const struct node other = world.nodes[3 - node];
@@ -157,7 +157,7 @@ void scenario_mirror_choice(void)
     grow_to(3);
     expect_state(2, 2, FS_HEALTHY);
     EXPECT(world.reports == 1);
-    for (; files && on(1)->ring->target.count == 2; pause_for(MINUTE))
+    for (; files && on(1)->roster->target.count == 2; pause_for(MINUTE))
         keep_files(files - 1);
     const struct fs_status shrunk = expect_state(3, 3, FS_HEALTHY);
     EXPECT(shrunk.total_bytes < DISK_BYTES / 2 && shrunk.free_bytes > shrunk.total_bytes / 12 && world.reports == 2);

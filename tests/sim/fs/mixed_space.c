@@ -48,7 +48,7 @@ void check_bystanders(void)
     static uint8_t data[SCRATCH_SLOT_BYTES];
     expect_file(on(2), ".snapshots/small/thesis", pattern(2, 100));
     if (large_snapshot_at && host_now() < large_snapshot_at + 10 * MINUTE)
-        EXPECT(ring_snapshot_named(on(2)->ring, "large"));
+        EXPECT(roster_snapshot_named(on(2)->roster, "large"));
     EACH (const struct scratch_place, place, world.scratch_places) {
         if (place->store != on(1)->drives->replica.store->id)
             continue;

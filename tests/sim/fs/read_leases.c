@@ -246,17 +246,17 @@ static void check_new_snapshot(void)
     OK(path_describe(on(HOLDER), ".snapshots/new", &attributes));
 }
 
-/* The holder's last term begins just before the ring changes. */
+/* The holder's last term begins just before the roster changes. */
 static void check_new_members(void)
 {
     uint64_t renewed_at = 0;
     begin_with_leases();
     world.nodes[HOLDER].drained = false;
-    for (uint64_t id = 2000; !ring_changing(on(1)->ring); pause_for(10 * MILLISECOND)) {
+    for (uint64_t id = 2000; !roster_changing(on(1)->roster); pause_for(10 * MILLISECOND)) {
         renewed_at = host_now();
         look(id++);
     }
-    for (struct report report = {0}; report.swept_epoch != on(1)->ring->epoch; pause_for(10 * MILLISECOND)) {
+    for (struct report report = {0}; report.swept_epoch != on(1)->roster->epoch; pause_for(10 * MILLISECOND)) {
         struct buffer *reply;
         OK(replica_call(on(1), (struct rpc_header){.op = RPC_REPORT}, NO_BYTES, &reply));
         EXPECT(slice_get(buffer_slice(reply), &report, sizeof report));

@@ -1,7 +1,7 @@
 /* Questions to all servers of a large cluster, with a merger and a forwarder that are slow, lost or cut off.
  * Queues for a register, with a lost keeper and a server that never leaves. */
 #include "files/uses.h"
-#include "mappings/loans.h"
+#include "mappings/kept_states.h"
 #include "quorum/broadcast.h"
 #include "quorum/queues.h"
 #include "sim.h"
@@ -66,12 +66,12 @@ static struct opener hold(const char *path)
     return o;
 }
 
-static void recall_loan(struct fs *fs)
+static void recall_kept_state(struct fs *fs)
 {
-    struct array lent = {0};
-    const struct loan_recall recall = {inodes[1], 1};
-    loans_recall(fs, SLICE_OF(recall), &lent);
-    EXPECT(!lent.bytes);
+    struct array staying = {0};
+    const struct kept_state_recall recall = {inodes[1], 1};
+    kept_states_recall(fs, SLICE_OF(recall), &staying);
+    EXPECT(!staying.bytes);
 }
 
 static void questions_share_a_round(void)
@@ -81,7 +81,7 @@ static void questions_share_a_round(void)
     memset(questions, 0, sizeof questions);
     is_done = false;
     host_spawn(on(OTHER_ASKER), ask_about_first);
-    host_spawn(on(BYSTANDER), recall_loan);
+    host_spawn(on(BYSTANDER), recall_kept_state);
     EXPECT(is_open(on(ASKER), inodes[1]) && !end_other_question());
     EXPECT(questions[HOLDER] == 1 && questions[BYSTANDER] == 1);
     OK(opener_close(&o));
@@ -149,7 +149,7 @@ static void stand_in_queue(struct fs *fs)
 static void servers_take_turns(void)
 {
     struct queue_place place = {0};
-    const uint32_t keeper = machine_of(ring_place(on(ASKER)->ring, inodes[0]).replicas[0].node);
+    const uint32_t keeper = machine_of(roster_place(on(ASKER)->roster, inodes[0]).replicas[0].node);
     const uint32_t other = keeper % MACHINES_MAX + 1;
     EXPECT(queues_await_front(on(other), &place, inodes[0]) && place.keeper == number_of(keeper));
     power_off(other);
@@ -197,7 +197,7 @@ void scenario_relays(void)
     relays_fail();
     silent_server_is_awaited();
     expect_refusal(RPC_FORWARD, 0, RPC_FORWARD, 8);
-    expect_refusal(RPC_FORWARD, 0, RPC_RECALL_LOANS, 8);
+    expect_refusal(RPC_FORWARD, 0, RPC_RECALL_KEPT_STATES, 8);
     expect_refusal(RPC_MERGE, QUERY_USED_OR_RETIRE, RPC_IS_OPEN, 8);
     expect_refusal(RPC_MERGE, 0, RPC_IS_OPEN, CHUNK_BYTES + 8);
 }

@@ -32,7 +32,7 @@ static struct name numbered(const char *directory, uint64_t number)
 
 static uint64_t store_on(uint32_t node)
 {
-    const struct member *member = members_on_node(&on(1)->ring->current, number_of(node));
+    const struct member *member = members_on_node(&on(1)->roster->current, number_of(node));
     return member ? member->store : 0;
 }
 
@@ -210,7 +210,7 @@ static void expect_samples(uint32_t stores)
 {
     struct fs_store_row sum;
     await_health(on(1));
-    EXPECT(on(1)->ring->current.count == stores);
+    EXPECT(on(1)->roster->current.count == stores);
     uint64_t replicas = status_of(on(1), &sum).replicas;
     EXPECT(sum.chunks == 15 * replicas);
     power_off(1); /* empties its caches */
@@ -260,7 +260,7 @@ void scenario_membership(void)
     expect_samples(3);
 
     world.marks.bytes = 0;
-    world.ring = NULL; /* the cluster's tables are lost, the data partitions are not */
+    world.roster = NULL; /* the cluster's tables are lost, the data partitions are not */
     restart_all();
     OK(volume_open(on(1)));
     pause_for(60 * SECOND);
@@ -279,11 +279,11 @@ void scenario_memory(void)
     expect_samples(3);
     restart_all();
     await_health(on(1));
-    EXPECT(on(1)->ring->in_memory && list_names(on(2), "", &names) == 0);
+    EXPECT(on(1)->roster->in_memory && list_names(on(2), "", &names) == 0);
     write_samples();
     power_off(3);
     world.nodes[3].disk = (struct disk){.bytes = 16 << 20};
     replace_disk(3);
     expect_samples(1);
-    EXPECT(!on(1)->ring->in_memory);
+    EXPECT(!on(1)->roster->in_memory);
 }

@@ -155,7 +155,7 @@ void scenario_scratch(void)
 
 static void await_stores(uint32_t count)
 {
-    for (uint32_t seconds = 0; on(1)->ring->current.count != count; seconds++, pause_for(SECOND))
+    for (uint32_t seconds = 0; on(1)->roster->current.count != count; seconds++, pause_for(SECOND))
         EXPECT(seconds < 3600);
     await_health(on(1));
 }
@@ -214,7 +214,7 @@ void scenario_repair_spares_scratch(void)
     EXPECT(!count_lost());
     disk_in(1, 1)->broken = true;
     pause_for(10 * MINUTE);
-    EXPECT(count_lost() == count_in(1) && !ring_changing(on(1)->ring) && world.reports == 1);
+    EXPECT(count_lost() == count_in(1) && !roster_changing(on(1)->roster) && world.reports == 1);
     EXPECT(status_of(on(1), &(struct fs_store_row){0}).health == FS_DEGRADED);
     return_all();
     await_stores(5);

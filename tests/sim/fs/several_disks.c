@@ -25,11 +25,11 @@ static void expect_all(uint32_t node)
         expect_file(on(node), name_of(file).text, pattern(file, FILE_BYTES));
 }
 
-static void expect_distinct_nodes(const struct ring *ring)
+static void expect_distinct_nodes(const struct roster *roster)
 {
     for (uint64_t id = 1; id < 500; id++) {
-        const struct placement p = ring_place(ring, id);
-        EXPECT(p.count == members_replicas(&ring->current));
+        const struct placement p = roster_place(roster, id);
+        EXPECT(p.count == members_replicas(&roster->current));
         for (uint32_t i = 0; i < p.count; i++)
             for (uint32_t k = 0; k < i; k++)
                 EXPECT(p.replicas[i].node != p.replicas[k].node);
@@ -38,11 +38,11 @@ static void expect_distinct_nodes(const struct ring *ring)
 
 static void await_stores(uint32_t count)
 {
-    for (uint32_t seconds = 0; on(1)->ring->current.count != count; seconds++, pause_for(SECOND))
+    for (uint32_t seconds = 0; on(1)->roster->current.count != count; seconds++, pause_for(SECOND))
         EXPECT(seconds < 300);
     await_health(on(1));
-    EXPECT(on(1)->ring->current.count == count);
-    expect_distinct_nodes(on(1)->ring);
+    EXPECT(on(1)->roster->current.count == count);
+    expect_distinct_nodes(on(1)->roster);
 }
 
 static void start_with_disks(uint32_t nodes, uint32_t disks)
@@ -80,7 +80,7 @@ void scenario_disk_and_node(void)
     power_off(3);
     write_more(10);
     pause_for(2 * MINUTE);
-    EXPECT(on(1)->ring->target.count == 8);
+    EXPECT(on(1)->roster->target.count == 8);
     expect_all(2);
     power_on(3);
     await_stores(8);
@@ -133,17 +133,17 @@ void scenario_drained_disk(void)
     write_more(5);
     reboot_with_swapped(2, 0, 2, 1);
     await_stores(5);
-    EXPECT(!ring_has_store(on(1)->ring, on(2)->drives[1].replica.store->id));
+    EXPECT(!roster_has_store(on(1)->roster, on(2)->drives[1].replica.store->id));
     OK(departure_drain_disk(on(3), number_of(2), "disk1", true));
     await_stores(6);
     write_more(75);
     EXPECT_ERROR(departure_drain_disk(on(3), number_of(2), "disk0", false), E_FULL);
-    const uint32_t epoch = on(1)->ring->epoch;
+    const uint32_t epoch = on(1)->roster->epoch;
     world.nodes[3].drained = true;
     await_stores(6);
     OK(departure_ask(on(1), number_of(3), FS_DEPART_DRAIN, &departure));
     EXPECT(departure.verdict == FS_DEPARTURE_READY && strstr(departure.words, "2 replicas") &&
-           on(1)->ring->epoch == epoch);
+           on(1)->roster->epoch == epoch);
     power_off(3);
     expect_all(2);
 }
@@ -160,7 +160,7 @@ void scenario_few_nodes(void)
     for (uint32_t node = 1; node <= nodes; node++)
         add_disk(node, 64 * MIB);
     pause_for(MINUTE);
-    EXPECT(on(1)->ring->target.count == nodes && !disk_in(1, 1)->written_bytes);
+    EXPECT(on(1)->roster->target.count == nodes && !disk_in(1, 1)->written_bytes);
     world.level = LEVEL_SEVERAL_DISKS;
     await_stores(2 * nodes);
     const struct fs_status status = status_of(on(1), &sum);
@@ -178,13 +178,13 @@ void scenario_few_nodes(void)
 void scenario_moved_disks(void)
 {
     start_with_disks(3 + (uint32_t)below(2), 2);
-    const uint32_t epoch = on(1)->ring->epoch, count = 2 * world.count;
+    const uint32_t epoch = on(1)->roster->epoch, count = 2 * world.count;
     power_off(2);
     add_disk(2, 16 * MIB);
     memcpy(disk_in(2, 2)->cache, disk_in(2, 0)->medium, 16 * MIB);
     power_on(2);
     await_stores(count);
-    EXPECT(on(1)->ring->epoch == epoch);
+    EXPECT(on(1)->roster->epoch == epoch);
     EXPECT(!on(2)->drives[0].replica.store->format != !on(2)->drives[2].replica.store->format);
     power_off(2);
     world.nodes[2].more_count--;
@@ -202,10 +202,10 @@ void scenario_moved_disks(void)
 }
 
 /* Plans for 64 nodes with 16 disks of 20 TB, without running them. */
-void scenario_largest_ring(void)
+void scenario_largest_roster(void)
 {
     enum { NODES = 64, DISKS = 16, SAMPLES = 60000 };
-    static struct ring blank = {.volume = 1, .in_memory = true}, planned;
+    static struct roster blank = {.volume = 1, .in_memory = true}, planned;
     static const bool overdue[FS_MEMBERS_MAX];
     static uint32_t held[NODES * DISKS];
     struct array survey = {0};
@@ -217,12 +217,12 @@ void scenario_largest_ring(void)
                                      .has_siblings = true};
         array_add(&survey, SLICE_OF(row));
     }
-    EXPECT(plan_next_ring(&blank, &survey, overdue, &planned));
-    const struct ring *ring = ring_decode(buffer_slice(ring_encode(&planned)));
-    EXPECT(ring && ring->current.count == NODES * DISKS && !plan_next_ring(ring, &survey, overdue, &planned));
-    expect_distinct_nodes(ring);
+    EXPECT(plan_next_roster(&blank, &survey, overdue, &planned));
+    const struct roster *roster = roster_decode(buffer_slice(roster_encode(&planned)));
+    EXPECT(roster && roster->current.count == NODES * DISKS && !plan_next_roster(roster, &survey, overdue, &planned));
+    expect_distinct_nodes(roster);
     for (uint64_t id = 1; id <= SAMPLES; id++) {
-        const struct placement p = ring_place(ring, id);
+        const struct placement p = roster_place(roster, id);
         for (uint32_t i = 0; i < p.count; i++)
             held[p.replicas[i].store - 1]++;
     }

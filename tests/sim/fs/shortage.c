@@ -51,8 +51,8 @@ static void expect_after(uint32_t minutes, const char *names)
 {
     char found[FS_SNAPSHOTS_MAX + 1] = "";
     pause_for(minutes * MINUTE);
-    for (uint32_t i = 0; i < on(1)->ring->snapshots.count; i++)
-        found[i] = on(1)->ring->snapshots.at[i].name[0];
+    for (uint32_t i = 0; i < on(1)->roster->snapshots.count; i++)
+        found[i] = on(1)->roster->snapshots.at[i].name[0];
     if (strcmp(found, names) != 0)
         fail("the snapshots are '%s' instead of '%s'", found, names);
 }
@@ -105,7 +105,7 @@ static void expiry_unblocks_repair(void)
     OK(path_remove(on(1), "large", false));
     power_off(4);
     expect_after(9, "ade");
-    EXPECT(on(1)->ring->target.count == 4);
+    EXPECT(on(1)->roster->target.count == 4);
     expect_after(2, "ad");
     await_health(on(1));
 }

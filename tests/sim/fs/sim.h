@@ -97,8 +97,8 @@ struct world {
     uint64_t server_bytes; /* of memory; small by default, so that the caches evict */
     uint64_t heap_bytes;   /* of all servers */
     uint64_t calendar_offset;
-    struct buffer *ring;
-    uint64_t ring_revision;
+    struct buffer *roster;
+    uint64_t roster_revision;
     struct array marks, tallies;
     uint64_t locks_max; /* of one server */
     uint32_t refused_user;
@@ -261,12 +261,12 @@ void scenario_few_nodes(void);
 void scenario_mirrored_disks(void);
 void scenario_mirror_choice(void);
 void scenario_moved_disks(void);
-void scenario_largest_ring(void);
+void scenario_largest_roster(void);
 void scenario_disk_faults(void);
 void scenario_deep_queue(void);
 void scenario_large_transfers(void);
 void scenario_read_leases(void);
-void scenario_loans(void);
+void scenario_kept_states(void);
 void scenario_mappings(void);
 void scenario_mixed(void);
 void scenario_last_copy(void);
@@ -293,7 +293,7 @@ void scenario_wrong_dates(void);
 void scenario_long_repair(void);
 void scenario_former_marks(void);
 void scenario_relays(void);
-void scenario_full_ring(void);
+void scenario_full_roster(void);
 void scenario_clients(void);
 void scenario_thousand_nodes(void);
 void scenario_crowd_of_readers(void);

@@ -146,7 +146,7 @@ static void take(struct fs *fs)
 
 static void use_snapshot(struct fs *fs)
 {
-    const struct snapshots *all = &fs->ring->snapshots;
+    const struct snapshots *all = &fs->roster->snapshots;
     const struct fs_snapshot one = all->at[below(all->count)];
     const uint64_t number = strtoull(one.name, NULL, 10);
     if (all->count > KEPT || !below(10)) {
@@ -171,7 +171,7 @@ void snapshot_client_step(struct fs *fs)
     const uint64_t choice = below(14);
     if (choice == 0)
         take(fs);
-    else if (choice <= 3 && fs->ring && fs->ring->snapshots.count)
+    else if (choice <= 3 && fs->roster && fs->roster->snapshots.count)
         use_snapshot(fs);
     else if (choice == 4)
         replace_file(fs);

@@ -9,14 +9,14 @@ struct fs_snapshot take_snapshot(struct fs *fs, const char *name)
 {
     uint32_t epoch;
     OK(snapshot_create(fs, name, FS_SNAPSHOT_MANUAL, &epoch));
-    return *ring_snapshot(fs->ring, epoch);
+    return *roster_snapshot(fs->roster, epoch);
 }
 
 void remove_snapshots(struct fs *fs)
 {
-    OK(ring_refresh(fs));
-    while (fs->ring->snapshots.count)
-        OK(snapshot_remove(fs, fs->ring->snapshots.at[below(fs->ring->snapshots.count)].epoch));
+    OK(roster_refresh(fs));
+    while (fs->roster->snapshots.count)
+        OK(snapshot_remove(fs, fs->roster->snapshots.at[below(fs->roster->snapshots.count)].epoch));
     pause_for(10 * SECOND);
 }
 
@@ -248,7 +248,7 @@ static void create_task(struct fs *fs)
 static void outlive_the_creator(void)
 {
     host_spawn(on(1), create_task);
-    while (!on(2)->ring->snapshots.pending)
+    while (!on(2)->roster->snapshots.pending)
         pause_for(MILLISECOND / 20);
     power_off(1);
     OK(write_file(on(2), "half", 0, pattern(3, 100)));
@@ -335,8 +335,8 @@ static void remove_on_a_full_disk(void)
 static uint32_t count_of_kind(enum fs_snapshot_kind kind)
 {
     uint32_t count = 0;
-    for (uint32_t i = 0; i < on(2)->ring->snapshots.count; i++)
-        if (on(2)->ring->snapshots.at[i].kind == kind)
+    for (uint32_t i = 0; i < on(2)->roster->snapshots.count; i++)
+        if (on(2)->roster->snapshots.at[i].kind == kind)
             count++;
     return count;
 }
@@ -350,11 +350,11 @@ static void follow_a_schedule(void)
     OK(snapshots_set_schedule(on(3), 2, 1));
     pause_for(2 * HOUR + 60 * SECOND);
     EXPECT(count_of_kind(FS_SNAPSHOT_HOURLY) == 2 && count_of_kind(FS_SNAPSHOT_DAILY) == 1 && !world.reports);
-    const uint32_t newest = ring_cut(on(2)->ring);
+    const uint32_t newest = roster_cut(on(2)->roster);
     OK(path_remove(on(1), "old", false));
     OK(write_file(on(1), "new", 0, pattern(1, status_of(on(1), &sum).free_bytes - (200 << 10))));
     pause_for(11 * MINUTE);
-    EXPECT(world.reports >= 3 && !ring_snapshot(on(2)->ring, newest) && count_of_kind(FS_SNAPSHOT_MANUAL) == 1);
+    EXPECT(world.reports >= 3 && !roster_snapshot(on(2)->roster, newest) && count_of_kind(FS_SNAPSHOT_MANUAL) == 1);
     EXPECT(status_of(on(1), &sum).free_bytes > 4 << 20 && count_of_kind(FS_SNAPSHOT_HOURLY) == 1);
     OK(snapshots_set_schedule(on(3), 0, 0));
 }

@@ -71,15 +71,15 @@ bool fs_is_crowded(struct fs *fs)
 
 bool fs_is_client(struct fs *fs, uint32_t node)
 {
-    return fs_is_in_large_cluster(fs) && fs->ring && !members_on_node(&fs->ring->current, node) &&
-           !members_on_node(&fs->ring->target, node);
+    return fs_is_in_large_cluster(fs) && fs->roster && !members_on_node(&fs->roster->current, node) &&
+           !members_on_node(&fs->roster->target, node);
 }
 
 uint32_t fs_writers(struct fs *fs)
 {
     if (fs_is_in_large_cluster(fs))
         return host_node_count(fs);
-    return members_hosts(&fs->ring->current);
+    return members_hosts(&fs->roster->current);
 }
 
 err_t fs_find_nodes_up(struct fs *fs, struct node_set *up)
@@ -110,9 +110,9 @@ uint64_t fs_token(struct fs *fs)
 
 /* The epoch is a lower bound, which keeps ids unique even if the register was lost with abandoned stores. The
  * epochs of snapshots do not count, or they would use up the ids. */
-static uint64_t least_range(const struct ring *ring)
+static uint64_t least_range(const struct roster *roster)
 {
-    return ring->snapshots.first_range + (ring->epoch - ring->snapshots.epochs) * RANGES_PER_EPOCH;
+    return roster->snapshots.first_range + (roster->epoch - roster->snapshots.epochs) * RANGES_PER_EPOCH;
 }
 
 /* The random start keeps the ids that a new file system has used apart from those of a backup that it then gets. */
@@ -122,7 +122,7 @@ static err_t claim_id_range(struct fs *fs)
     struct id_ranges ranges = {{RECORD_VERSION, RECORD_COUNTER}, 0};
     TRY(register_read(fs, ID_RANGES_REGISTER, &value));
     slice_get(value->payload, &ranges, sizeof ranges);
-    ranges.last = larger(ranges.last + 1, least_range(fs->ring));
+    ranges.last = larger(ranges.last + 1, least_range(fs->roster));
     err_t err = register_swap(fs, value, SLICE_OF(ranges), UNSEEN, NULL);
     value_drop(value);
     if (!err) {
@@ -139,13 +139,13 @@ err_t fs_last_id_range(struct fs *fs, uint32_t *range)
     TRY(register_read(fs, ID_RANGES_REGISTER, &value));
     slice_get(value->payload, &ranges, sizeof ranges);
     value_drop(value);
-    *range = (uint32_t)larger(ranges.last, least_range(fs->ring));
+    *range = (uint32_t)larger(ranges.last, least_range(fs->roster));
     return E_OK;
 }
 
 bool fs_is_restored_id(const struct fs *fs, uint64_t id)
 {
-    return id > RENAME_REGISTER && id >> ID_RANGE_BITS < fs->ring->snapshots.first_range;
+    return id > RENAME_REGISTER && id >> ID_RANGE_BITS < fs->roster->snapshots.first_range;
 }
 
 static bool needs_ids(const struct fs *fs)

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "quorum/read_leases.h"
-#include "quorum/ring.h"
+#include "quorum/roster.h"
 #include "quorum/rpc.h"
 #include "store/drives.h"
 
@@ -31,7 +31,7 @@ struct PACKED arbiter_name {
 /* What a server remembers about another node. */
 struct peer {
     uint64_t silent_since;  /* when a request for a permit first failed, or 0 */
-    uint64_t awaited_until; /* for loans_broadcast; 0: it has answered */
+    uint64_t awaited_until; /* for kept_states_broadcast; 0: it has answered */
     uint64_t crowding_told_at;
 };
 
@@ -48,7 +48,7 @@ struct fs {
     uint64_t last_token;
     uint32_t level; /* the highest format level that the cluster was seen to have */
     char domain[32];
-    struct ring *ring; /* NULL before first use; replaced whenever a task blocks */
+    struct roster *roster; /* NULL before first use; replaced whenever a task blocks */
     struct mutex creating;
 
     struct {
@@ -111,7 +111,7 @@ struct fs {
 
     struct {
         struct file *open;
-        struct loan *loans;
+        struct kept_state *kept_states;
         size_t buffered_bytes;
         struct combiner *combiners;
         size_t offered_bytes; /* the memory of the offers that they hold */
@@ -179,7 +179,7 @@ struct fs {
     struct {
         bool has_tasks;
         bool has_garbage, is_releasing; /* versions in this node's store */
-        struct event changed;           /* the ring, or has_garbage */
+        struct event changed;           /* the roster, or has_garbage */
     } snapshots;
 };
 
@@ -194,7 +194,7 @@ void fs_init(struct fs *fs, uint32_t node, const char *domain);
 void fs_start_tasks(struct fs *fs);
 void fs_release_versions(struct fs *fs);          /* in the background */
 bool fs_has_level(struct fs *fs, uint32_t level); /* blocks */
-/* In a *large* cluster, which has more than NODES_MAX nodes, routine work involves only the nodes of the ring. The
+/* In a *large* cluster, which has more than NODES_MAX nodes, routine work involves only the nodes of the roster. The
  * others are *clients*. A small cluster has none: all its nodes take part, also those without a store. */
 bool fs_is_in_large_cluster(struct fs *fs);
 /* In a *crowded* cluster, so many servers may want one register that they cannot leave their order to chance. */

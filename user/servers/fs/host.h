@@ -128,8 +128,8 @@ uint32_t host_node_count(struct fs *fs);
 
 /* The cluster's Raft service; these block. */
 err_t host_nodes(struct fs *fs, struct array *node_states);
-err_t host_ring_get(struct fs *fs, struct buffer **ring, uint64_t *revision); /* E_NOT_FOUND if there is none */
-err_t host_ring_put(struct fs *fs, struct slice ring, uint64_t if_revision);
+err_t host_roster_get(struct fs *fs, struct buffer **roster, uint64_t *revision); /* E_NOT_FOUND if there is none */
+err_t host_roster_put(struct fs *fs, struct slice roster, uint64_t if_revision);
 /* The mark that a node keeps its data, with the boot in which it was set. E_NOT_FOUND if there is none. */
 err_t host_keep_get(struct fs *fs, uint32_t node, uint64_t *boot);
 err_t host_keep_put(struct fs *fs, uint32_t node, uint64_t boot);

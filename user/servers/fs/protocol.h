@@ -24,26 +24,27 @@
 enum rpc_op {
     RPC_REPLY = 0,
     /* Served by any server. */
-    RPC_RING = 1,    /* an encoded ring -> nothing */
+    RPC_ROSTER = 1,  /* an encoded roster -> nothing */
     RPC_IS_OPEN = 2, /* inode ids -> those that are open on the node. `epoch`: enum open_query, which release 0.3
                       * ignores. `object`: the task for which it asks */
-    RPC_SWEEP = 3,   /* a ring or nothing. `object`: enum fs_activity; FS_IDLE: repair once all are up.
+    RPC_SWEEP = 3,   /* a roster or nothing. `object`: enum fs_activity; FS_IDLE: repair once all are up.
                       * `epoch`: enum sweep_kind, which says more; 0 from release 0.2 */
-    RPC_REPORT = 4,  /* the caller's ring -> struct report, what `epoch` names as an enum report_trailer. It is for the
-                      * named store, or else for the drive `object` */
-    RPC_LOW_SPACE = 5,       /* not answered. `object`: enum space_warning. Release 0.4 ignores it */
-    RPC_RECALL = 6,          /* a serial; not answered. It ends the read lease on `object`; see quorum/read_leases.c */
-    RPC_RELEASE = 7,         /* not answered. `object`: the serial of a recall that was served */
-    RPC_RECALL_LOANS = 8,    /* struct loan_recall ... -> those whose states are lent; see mappings/loans.h */
-    RPC_HAND_OVER = 9,       /* struct handover -> nothing; see quorum/handover.c */
-    RPC_OFFER = 10,          /* struct offer_part -> struct offer_verdict; see files/joint/joint.h */
-    RPC_PERMIT = 11,         /* struct permit_request -> struct permit_reply; see files/order/permits.h */
+    RPC_REPORT = 4, /* the caller's roster -> struct report, what `epoch` names as an enum report_trailer. It is for the
+                     * named store, or else for the drive `object` */
+    RPC_LOW_SPACE = 5, /* not answered. `object`: enum space_warning. Release 0.4 ignores it */
+    RPC_RECALL = 6,    /* a serial; not answered. It ends the read lease on `object`; see quorum/read_leases.c */
+    RPC_RELEASE = 7,   /* not answered. `object`: the serial of a recall that was served */
+    RPC_RECALL_KEPT_STATES =
+        8,             /* struct kept_state_recall ... -> those whose states are kept; see mappings/kept_states.h */
+    RPC_HAND_OVER = 9, /* struct handover -> nothing; see quorum/handover.c */
+    RPC_OFFER = 10,    /* struct offer_part -> struct offer_verdict; see files/joint/joint.h */
+    RPC_PERMIT = 11,   /* struct permit_request -> struct permit_reply; see files/order/permits.h */
     RPC_RECALL_PERMITS = 12, /* nothing -> nothing, once the writes to `object` are committed */
     RPC_MERGE = 13,          /* struct relayed_question, items -> nodes, items; see quorum/broadcast.h */
     RPC_FORWARD = 14,        /* the same */
     RPC_QUEUE = 15,          /* nothing -> nothing, at the front of the queue for `object`; see quorum/queues.h. Or, not
                               * answered, the call of such a request: its server leaves */
-    /* Served by the named store in the named epoch. In another epoch: E_STALE_FENCE and the server's ring.
+    /* Served by the named store in the named epoch. In another epoch: E_STALE_FENCE and the server's roster.
      * A register gives E_BUSY while it is in doubt, and E_CORRUPT with its acceptor if its value is unreadable.
      * Release 0.2 answers operations 22 to 25 and from 48 on with E_NOT_SUPPORTED. */
     RPC_READ = 16,           /* a known ballot -> struct paxos_acceptor, the value unless it has that ballot */
@@ -69,7 +70,7 @@ enum rpc_op {
     RPC_UPGRADE = 51,     /* local, in any epoch; converts the store to format 2 */
     RPC_USAGE = 52,       /* struct user_range, stores -> struct charge; E_AGAIN while it counts. From release 0.5 on */
     RPC_NOTES = 53,       /* local; struct pass_notes -> nothing, as RPC_COMMIT. Or nothing -> the stored ones */
-    RPC_DRAIN = 54        /* in any epoch; `object`: whether the store is to leave the ring */
+    RPC_DRAIN = 54        /* in any epoch; `object`: whether the store is to leave the roster */
 };
 
 /* Releases before 0.7 take both for the first. That costs them a survey, which finds room. */
@@ -151,7 +152,7 @@ struct PACKED chunk_header {
     uint64_t index; /* among the file's chunks of this level */
 };
 
-enum report_trailer { TRAILER_RING = 0 /* that is on its disk */, TRAILER_DISK = 1 /* name, 0, lent bytes */ };
+enum report_trailer { TRAILER_ROSTER = 0 /* that is on its disk */, TRAILER_DISK = 1 /* name, 0, lent bytes */ };
 
 #define REPORT_MORE_DRIVES_SHIFT 16 /* from this bit on, the flags count the node's other drives */
 

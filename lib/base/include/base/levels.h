@@ -32,25 +32,25 @@
 
 /* Release 0.5. */
 #define LEVEL_KEPT_SPECS      6u /* the specifications that started tasks keep after an update */
-#define LEVEL_RANK_SETTINGS 6u /* settings of single ranks, verdicts, lists of partitions, deadlines, nice values */
-#define LEVEL_CONTAINERS 6u /* volumes, ports, stop signals and the timing of health checks */
-#define LEVEL_STEP_HISTORY 6u /* the records of srun's steps */
+#define LEVEL_RANK_SETTINGS   6u /* settings of single ranks, verdicts, lists of partitions, deadlines, nice values */
+#define LEVEL_CONTAINERS      6u /* volumes, ports, stop signals and the timing of health checks */
+#define LEVEL_STEP_HISTORY    6u /* the records of srun's steps */
 #define LEVEL_KEPT_ATTEMPTS   6u /* ended attempts on their way into the history */
 #define LEVEL_LONG_ARGUMENTS  6u /* a script's arguments among its stored variables */
-#define LEVEL_SNAPSHOTS       6u /* of /data: ring 2, and versions in registers */
+#define LEVEL_SNAPSHOTS       6u /* of /data: roster 2, and versions in registers */
 #define LEVEL_XATTRS          6u /* extended attributes in inodes, journals and checkpoints */
 #define LEVEL_STORE_FORMAT3   6u
 #define LEVEL_SEVERAL_DISKS   6u
 #define LEVEL_READ_LEASES     6u
-#define LEVEL_KEPT_STATES 6u /* a file server keeps the state of a file that a private mapping reads */
-#define LEVEL_SAVED_WATCHES 6u /* inotify queues in checkpoints */
+#define LEVEL_KEPT_STATES     6u /* a file server keeps the state of a file that a private mapping reads */
+#define LEVEL_SAVED_WATCHES   6u /* inotify queues in checkpoints */
 #define LEVEL_QUOTAS          6u
 #define LEVEL_SPECIAL_FILES   6u /* named pipes and sockets in /data */
 #define LEVEL_USABLE_FEATURES 6u /* a movable task records only the CPU features that programs can use */
 
 /* Release 0.6. */
 #define LEVEL_SELF_SERVICE   7u /* credentials that an account has added itself, and dashboard links */
-#define LEVEL_MIRRORED_DISKS 7u /* ring 4: a single node keeps replicas on several of its disks */
+#define LEVEL_MIRRORED_DISKS 7u /* roster 4: a single node keeps replicas on several of its disks */
 #define LEVEL_STAGED_RECORDS 7u /* transactions of /data in one step */
 #define LEVEL_HANDOVERS      7u /* a file server uses the ballot that another one was promised */
 #define LEVEL_PLANNING       7u /* licenses, maintenance windows, and the node lists and states of partitions */
@@ -59,7 +59,7 @@
 #define LEVEL_LINUX_STATE    7u /* in checkpoints: file seals, packets in pipes, and senders on Unix sockets */
 #define LEVEL_LARGE_JOBS     7u /* specifications in parts, in the tables and the history */
 #define LEVEL_TASK_STARTS    7u /* the record of a task has the time at which it started */
-#define LEVEL_JOB_REPORTS 7u /* an attempt's end names the limit that it met; usage samples */
+#define LEVEL_JOB_REPORTS    7u /* an attempt's end names the limit that it met; usage samples */
 #define LEVEL_LEASE_RESERVE  7u /* a full lock table still grants the leases of file servers */
 
 /* Not yet released. */
@@ -74,5 +74,5 @@
 #define LEVEL_MOUNTS           8u /* of NFS exports */
 #define LEVEL_SITE_IDS         8u /* of accounts and groups */
 #define LEVEL_MAIL             8u /* a job's specification says who gets mail about it */
-#define LEVEL_KNOWN_PATHS 8u /* a task in an image opens files through a shared table, also after a move */
+#define LEVEL_KNOWN_PATHS      8u /* a task in an image opens files through a shared table, also after a move */
 #define LEVEL_PARTITION_GROUPS 8u /* a partition lists groups */

@@ -1,8 +1,8 @@
 /* Takes the tables and /data at one moment, as a power cut would leave them.
  *
- * A snapshot writes the ring's key twice. No change to /data that it lacks precedes the second write, and none that it
- * has follows it. So the moment is that write's revision. The tables are copied before, and a watch brings the copy up
- * to that revision. If the watch misses a change, or the ring changes for another reason, all begins again. */
+ * A snapshot writes the roster's key twice. No change to /data that it lacks precedes the second write, and none that
+ * it has follows it. So the moment is that write's revision. The tables are copied before, and a watch brings the copy
+ * up to that revision. If the watch misses a change, or the roster changes for another reason, all begins again. */
 #include "whole.h"
 
 #include <abi/system_keys.h>
@@ -12,9 +12,9 @@
 #include <stdatomic.h>
 #include <unistd.h>
 
-#define RING_KEY SYSTEM_KEY_PREFIX "fs/ring"
-#define CALL_MS  60000
-#define TRIES    10
+#define ROSTER_KEY SYSTEM_KEY_PREFIX "fs/ring"
+#define CALL_MS    60000
+#define TRIES      10
 
 enum outcome { KEY_PUT, KEY_ABSENT, KEY_UNKNOWN };
 
@@ -80,7 +80,7 @@ static uint64_t number_of(const char *key)
 /* Whether they lead from the copy to the moment. */
 static bool collect_changes(void)
 {
-    uint32_t ring_changes = 0;
+    uint32_t roster_changes = 0;
     for (const struct hash_link *link = hash_after(&latest, NULL); link; link = hash_after(&latest, NULL))
         (void)item_remove(&latest, link->hash);
     for (size_t at = 0; at < follower.changes.count; change_count++) {
@@ -90,15 +90,15 @@ static bool collect_changes(void)
         ASSERT(at <= follower.changes.count && strlen(key) < c->bytes);
         if (c->revision <= tables.revision || c->revision > follower.until)
             continue;
-        if (strcmp(key, RING_KEY) == 0)
-            ring_changes++;
+        if (strcmp(key, ROSTER_KEY) == 0)
+            roster_changes++;
         item_set(&latest, number_of(key), c, sizeof *c + c->bytes);
     }
     EACH_ITEM (item, &latest) {
         if (((const struct change *)item->at)->outcome == KEY_UNKNOWN)
             return false;
     }
-    return ring_changes == 2;
+    return roster_changes == 2;
 }
 
 static void remove_snapshot(void)
@@ -125,7 +125,7 @@ static void create_snapshot(void)
 
 static bool try_take(void)
 {
-    static uint8_t ring[SHOAL_LARGE_VALUE_MAX];
+    static uint8_t roster[SHOAL_LARGE_VALUE_MAX];
     pthread_t thread;
     uint64_t revision;
     follower.changes.count = 0;
@@ -141,7 +141,7 @@ static bool try_take(void)
     if (control_backup_begin(control(), false, &tables))
         DIE("%s", control()->error);
     create_snapshot();
-    err = shoal_get(shoal_cluster(), shoal_in_ms(CALL_MS), RING_KEY, ring, sizeof ring, NULL, &revision);
+    err = shoal_get(shoal_cluster(), shoal_in_ms(CALL_MS), ROSTER_KEY, roster, sizeof roster, NULL, &revision);
     if (err)
         DIE("%s", words_for(err));
     ASSERT(revision > tables.revision);

@@ -38,7 +38,7 @@ void data_note_lost(struct node_set *lost)
             node_set_add(lost, report->stores[i].node);
 }
 
-/* The file server may need the new quorum to find its ring. */
+/* The file server may need the new quorum to find its roster. */
 static const struct control_storage *await_report(void)
 {
     struct cluster_status status;

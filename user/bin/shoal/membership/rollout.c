@@ -55,14 +55,14 @@ static const struct control_storage *storage_report(void)
 struct node_set rollout_essential(const struct rollout *r)
 {
     const struct control_storage *report = storage_report();
-    const bool knows_ring = report && report->status.health != FS_UNAVAILABLE;
+    const bool knows_roster = report && report->status.health != FS_UNAVAILABLE;
     struct node_set essential = {0};
     for (uint32_t node = 1; node <= CLUSTER_NODES_MAX; node++) {
         const struct cluster_node *n = control_nodes_find(r->survey.nodes, node);
-        if (!knows_ring || !n || n->voter || node == r->self)
+        if (!knows_roster || !n || n->voter || node == r->self)
             node_set_add(&essential, node);
     }
-    for (uint32_t i = 0; knows_ring && i < report->status.store_count; i++)
+    for (uint32_t i = 0; knows_roster && i < report->status.store_count; i++)
         if (report->stores[i].state != FS_STORE_SPARE && report->stores[i].state != FS_STORE_FOREIGN)
             node_set_add(&essential, report->stores[i].node);
     return essential;

@@ -1,6 +1,6 @@
 /* The steps of a rolling upgrade. Those that return an int give an exit status, and print the cause of a failure.
  *
- * 1. A node is *essential* if it votes or has a store in the ring of /data, or if that cannot be ruled out.
+ * 1. A node is *essential* if it votes or has a store in the roster of /data, or if that cannot be ruled out.
  * 2. An essential node reboots alone: while no other node of the upgrade is drained, all voters answer, and /data is
  *    healthy.
  * 3. Other nodes count in no quorum and hold no replica, so they reboot in batches (batches.c).

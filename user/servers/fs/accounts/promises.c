@@ -98,7 +98,7 @@ static uint64_t left_for(const struct fs *fs, enum consumer who)
 static bool is_within_share(const struct fs *fs, uint64_t bytes, enum consumer who, uint64_t lifetime)
 {
     return fs->space.read_at && host_now() - fs->space.read_at < lifetime &&
-           fs->space.spent_bytes + bytes <= left_for(fs, who) / (members_hosts(&fs->ring->current) + 1);
+           fs->space.spent_bytes + bytes <= left_for(fs, who) / (members_hosts(&fs->roster->current) + 1);
 }
 
 /* `lifetime` is for how long a reading is good enough. */

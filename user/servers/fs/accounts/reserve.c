@@ -38,7 +38,7 @@ static uint32_t find_low_store(struct fs *fs)
     (void)survey_take(fs, &survey); /* a store that it misses warns again */
     EACH (const struct surveyed, other, survey) {
         const struct fs_store_row *row = &other->report.row;
-        if (row->total_bytes && ring_has_store(fs->ring, other->report.store) &&
+        if (row->total_bytes && roster_has_store(fs->roster, other->report.store) &&
             (other->report.flags & REPORT_LOW_SPACE || !free_space_usable(survey_space(other), FOR_ACCOUNT)))
             node = row->node;
     }

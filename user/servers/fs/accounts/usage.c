@@ -63,13 +63,13 @@ static bool ask(struct fs *fs, struct user_range users, struct array *absent, st
     struct event answered = {0};
     const uint64_t deadline = host_now() + ANSWER_PATIENCE;
     bool is_complete = true;
-    for (uint32_t i = 0; i < fs->ring->current.count; i++) {
-        const struct question q = {.member = fs->ring->current.at[i]};
+    for (uint32_t i = 0; i < fs->roster->current.count; i++) {
+        const struct question q = {.member = fs->roster->current.at[i]};
         if (!q.member.abandoned && !ids_contain(array_slice(absent), q.member.store))
             array_add(&questions, SLICE_OF(q));
     }
     EACH (struct question, q, questions) {
-        const struct rpc_header header = {.op = RPC_USAGE, .epoch = fs->ring->epoch, .store = q->member.store};
+        const struct rpc_header header = {.op = RPC_USAGE, .epoch = fs->roster->epoch, .store = q->member.store};
         rpc_start(fs, &q->call, &answered, q->member.node, header, body);
     }
     charges->bytes = 0;
@@ -94,7 +94,7 @@ static err_t try_read(struct fs *fs, struct user_range users, struct array *char
 {
     struct array absent = {0};
     bool is_complete = false, is_counting = false;
-    for (uint32_t i = 0; i < ROUNDS_MAX && !is_complete && can_do_without(&fs->ring->current, array_slice(&absent));
+    for (uint32_t i = 0; i < ROUNDS_MAX && !is_complete && can_do_without(&fs->roster->current, array_slice(&absent));
          i++)
         is_complete = ask(fs, users, &absent, charges, &is_counting);
     array_free(&absent);

@@ -440,7 +440,7 @@ err_t records_swap(struct fs *fs, struct slice writes, struct terms terms)
     struct value *record;
     TRY(begin_transaction(fs, writes, terms, &record));
     terms.has_cut = true;
-    terms.cut = ring_cut(fs->ring);
+    terms.cut = roster_cut(fs->roster);
     struct value **written = allocate((count + 1) * sizeof(struct value *));
     const err_t err = write_transaction(fs, writes, terms, record, stages ? STAGED : COMMITTED, written);
     const bool aborted = ensure_abort(fs, written[count] ? written[count] : record, err);

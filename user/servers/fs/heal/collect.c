@@ -11,11 +11,12 @@
  * 2. For a link or a shard, that register is the shard that lacks the reference. For a chunk, it is the owner, whose
  *    generation the collector raises. It does not raise it while a reachable node has the file open.
  * 3. A chunk is garbage only if no holder refers to it, and its owner is gone or has a later generation.
- * 4. If the owner still exists, private mappings of its older states must first give up its chunks (mappings/loans.h).
+ * 4. If the owner still exists, private mappings of its older states must first give up its chunks
+ * (mappings/kept_states.h).
  * 5. An object stays if its check fails with an error. */
 #include "files/names/directory.h"
 #include "heal/heal.h"
-#include "mappings/loans.h"
+#include "mappings/kept_states.h"
 #include "snapshots/holders.h"
 #include "snapshots/transfer.h"
 #include "snapshots/versions.h"
@@ -107,7 +108,7 @@ void owner_free(struct owner *owner)
 {
     value_drop(owner->value);
     owner->value = NULL;
-    owner->has_no_loans = false;
+    owner->has_no_kept_states = false;
     holders_free(&owner->holders);
 }
 
@@ -125,27 +126,27 @@ static err_t read_owner(struct fs *fs, uint64_t id, struct owner *owner)
 
 static err_t judge_chunk(struct fs *fs, const struct chunk_header *chunk, struct owner *owner, bool *is_garbage)
 {
-    const uint32_t snapshot_epochs = fs->ring->snapshots.epochs;
+    const uint32_t snapshot_epochs = fs->roster->snapshots.epochs;
     struct inode inode;
     bool is_held;
     *is_garbage = false;
     if (chunk_is_version(chunk)) /* it goes after its chunks, in snapshots/space.c */
-        return version_keeper(fs->ring, version_of_chunk(chunk)) ? E_OK : E_BUSY;
+        return version_keeper(fs->roster, version_of_chunk(chunk)) ? E_OK : E_BUSY;
     if (!owner->value || owner->value->id != chunk->inode)
         TRY(read_owner(fs, chunk->inode, owner));
     ASSERT(owner->value->id == chunk->inode);
     const err_t err = holders_have(fs, &owner->holders, chunk, &is_held);
     if (err || is_held) /* a holder's snapshot may just have gone, and a missing chunk is then no damage */
-        return snapshot_epochs == fs->ring->snapshots.epochs ? err : E_BUSY;
+        return snapshot_epochs == fs->roster->snapshots.epochs ? err : E_BUSY;
     if (inode_decode(owner->value, &inode) == E_GONE) {
         *is_garbage = true;
         return E_OK;
     }
     if (chunk->generation == inode.fields.generation)
         TRY(start_generation(fs, owner, &inode));
-    if (!owner->has_no_loans)
-        TRY(loans_recall_before(fs, owner->value));
-    owner->has_no_loans = true;
+    if (!owner->has_no_kept_states)
+        TRY(kept_states_recall_before(fs, owner->value));
+    owner->has_no_kept_states = true;
     *is_garbage = chunk->generation < inode.fields.generation;
     return E_OK;
 }

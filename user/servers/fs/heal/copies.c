@@ -3,7 +3,7 @@
  * 1. A store answers a copy before it is durable, and flushes when it is first asked about one. The sender counts a
  *    copy only after the store has read it back.
  * 2. Before a store gives up a chunk, all target replicas read theirs back. That store sees to it, and so does the
- *    chunk's leader. One of the two is among the stores whose sweeps end a change of the ring. The replicas that
+ *    chunk's leader. One of the two is among the stores whose sweeps end a change of the roster. The replicas that
  *    stay read their own copies in any case, so that a lost store is not erased while it has the last good one.
  * 3. The local copy is dropped last, once every target replica has one that counts.
  * 4. A failure is counted and the sweep goes on. */
@@ -202,7 +202,7 @@ void copies_repair(struct sweep *s, struct slice listed)
     struct array batch = {0};
     EACH (const struct listed, object, listed) {
         const struct copies c = {.chunk = &object->head.chunk,
-                                 .config = ring_place(s->fs->ring, object->id).config,
+                                 .config = roster_place(s->fs->roster, object->id).config,
                                  .own = sweep_own_replica(s, object->id),
                                  .leads = sweep_leads(s, object->id)};
         if (!sweep_check_epoch(s) && is_kept(s, c.chunk))

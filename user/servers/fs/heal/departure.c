@@ -1,6 +1,6 @@
 /* Tells `nodes drain` and `nodes remove` whether /data can do without a node. They ask before they change anything, and
  * again until the answer is FS_DEPARTURE_READY, which means that the node may be switched off and wiped:
- *   - its store has left the ring, which it does only once the others have all replicas; or
+ *   - its store has left the roster, which it does only once the others have all replicas; or
  *   - no store can take its place, and the others are a majority that is up, is not drained and has everything; or
  *   - its store is down or lost already, and /data has a quorum without it.
  * The answer changes nothing: the manager moves the data of drained nodes. */
@@ -11,7 +11,7 @@
 #define SAY(d, what, ...) (base_format((d)->words, sizeof(d)->words, __VA_ARGS__), (void)((d)->verdict = (what)))
 
 struct inquiry {
-    const struct ring *ring;
+    const struct roster *roster;
     struct array survey;
     uint32_t node;
     bool removes;
@@ -21,7 +21,7 @@ struct inquiry {
 
 static bool is_up(const struct inquiry *q, const struct member *member)
 {
-    return survey_state(&q->survey, q->ring, member) == FS_STORE_UP;
+    return survey_state(&q->survey, q->roster, member) == FS_STORE_UP;
 }
 
 /* A store that has forgotten something cannot stand in for the one that leaves. */
@@ -33,7 +33,7 @@ static bool is_reliable(const struct inquiry *q, const struct member *member)
 static bool has_quorum(const struct inquiry *q)
 {
     bool missing[FS_MEMBERS_MAX] = {0}, abandoned[FS_MEMBERS_MAX] = {0};
-    const struct members *current = &q->ring->current;
+    const struct members *current = &q->roster->current;
     for (uint32_t i = 0; i < current->count; i++) {
         abandoned[i] = current->at[i].abandoned;
         missing[i] = q->absent[i] && !abandoned[i];
@@ -45,7 +45,7 @@ static bool has_quorum(const struct inquiry *q)
 static void judge_absent(const struct inquiry *q, const struct member *member, struct departure *d)
 {
     const struct surveyed *row = survey_of_member(&q->survey, member);
-    const struct members *current = &q->ring->current;
+    const struct members *current = &q->roster->current;
     bool mirrored =
         members_hosts(current) == 2 && members_overlap(current, q->absent) == 1; /* every write is on both */
     if (row->node.up && !row->report.row.node)
@@ -54,7 +54,7 @@ static void judge_absent(const struct inquiry *q, const struct member *member, s
         SAY(d, FS_DEPARTURE_REFUSED, "/data has no quorum without its store; bring it back, or see `fs abandon`");
 }
 
-/* The store stays in the ring, so all depends on the others in it. */
+/* The store stays in the roster, so all depends on the others in it. */
 static void judge_irreplaceable(const struct inquiry *q, const struct members *target, struct departure *d)
 {
     uint32_t others = members_hosts(target) - 1;
@@ -70,7 +70,7 @@ static void judge_irreplaceable(const struct inquiry *q, const struct members *t
         SAY(d, FS_DEPARTURE_REFUSED, "it has the only copy of /data; first add a node with a disk");
     else if (others == 1 && !q->removes)
         SAY(d, FS_DEPARTURE_REFUSED, "/data has two stores and needs both; first add a node with a disk");
-    else if (q->repairing || ring_changing(q->ring) || !members_equal(&q->ring->current, target))
+    else if (q->repairing || roster_changing(q->roster) || !members_equal(&q->roster->current, target))
         SAY(d, FS_DEPARTURE_WAITING, "waiting until the other stores have all of /data");
     else
         SAY(d, FS_DEPARTURE_READY, "no other store can take its part of /data, which has %u replica%s without it",
@@ -79,11 +79,11 @@ static void judge_irreplaceable(const struct inquiry *q, const struct members *t
 
 static void judge_present(struct inquiry *q, struct departure *d)
 {
-    struct ring *next = allocate(sizeof *next);
+    struct roster *next = allocate(sizeof *next);
     EACH (struct surveyed, row, q->survey) {
         row->node.drained |= row->node.node == q->node;
     }
-    uint64_t lacking = plan_target(q->ring, &q->survey, q->absent, next);
+    uint64_t lacking = plan_target(q->roster, &q->survey, q->absent, next);
     if (!has_quorum(q))
         SAY(d, FS_DEPARTURE_REFUSED, "/data has no quorum, so its data cannot be copied; see `fs status`");
     else if (!members_on_node(&next->target, q->node))
@@ -109,9 +109,9 @@ static const struct member *best_member(const struct inquiry *q, const struct me
 
 static void judge(struct inquiry *q, struct departure *d)
 {
-    const struct member *member = best_member(q, &q->ring->current, best_member(q, &q->ring->target, NULL));
-    for (uint32_t i = 0; i < q->ring->current.count; i++)
-        q->absent[i] = !is_reliable(q, &q->ring->current.at[i]);
+    const struct member *member = best_member(q, &q->roster->current, best_member(q, &q->roster->target, NULL));
+    for (uint32_t i = 0; i < q->roster->current.count; i++)
+        q->absent[i] = !is_reliable(q, &q->roster->current.at[i]);
     if (member && is_up(q, member))
         judge_present(q, d);
     else if (member && !member->abandoned)
@@ -126,13 +126,13 @@ static err_t inquire(struct fs *fs, uint32_t node, bool removes, struct departur
     err_t err = inspect_status(fs, &status, &rows);
     if (!err) /* a client's spare store may take the place of one that is still in the target */
     {
-        if (members_on_node(&fs->ring->target, node))
+        if (members_on_node(&fs->roster->target, node))
             err = survey_take_all(fs, &q.survey, NULL);
         else
             err = survey_take(fs, &q.survey);
     }
-    q.ring = fs->ring;
-    q.repairing = status.health == FS_REPAIRING || status.epoch != q.ring->epoch;
+    q.roster = fs->roster;
+    q.repairing = status.health == FS_REPAIRING || status.epoch != q.roster->epoch;
     EACH (const struct fs_store_row, row, rows) { /* a worse health hides a repair */
         q.repairing |= row->state != FS_STORE_SPARE && row->state != FS_STORE_FOREIGN &&
                        (row->activity == FS_REPAIR || row->incomplete);
@@ -162,7 +162,7 @@ err_t departure_ask(struct fs *fs, uint32_t node, enum fs_depart how, struct dep
     *d = (struct departure){.verdict = FS_DEPARTURE_READY};
     if (how == FS_DEPART_KEEP_DATA)
         return keep_data(fs, node);
-    err_t err = ring_refresh(fs);
+    err_t err = roster_refresh(fs);
     if (err != E_NOT_FOUND) {
         TRY(err);
         TRY(inquire(fs, node, how == FS_DEPART_REMOVE, d));
@@ -177,12 +177,12 @@ err_t departure_ask(struct fs *fs, uint32_t node, enum fs_depart how, struct dep
     return host_keep_delete(fs, node);
 }
 
-static err_t check_disk_can_leave(const struct ring *ring, const struct array *survey, struct surveyed *row)
+static err_t check_disk_can_leave(const struct roster *roster, const struct array *survey, struct surveyed *row)
 {
     const bool overdue[FS_MEMBERS_MAX] = {0};
-    struct ring *next = allocate(sizeof *next);
+    struct roster *next = allocate(sizeof *next);
     row->report.flags |= REPORT_DRAINED;
-    const err_t reason = plan_target(ring, survey, overdue, next) ? E_FULL : E_BUSY;
+    const err_t reason = plan_target(roster, survey, overdue, next) ? E_FULL : E_BUSY;
     const bool stays = members_find(&next->target, row->report.store);
     release(next);
     return stays ? reason : E_OK;
@@ -193,7 +193,7 @@ static err_t drain_disk(struct fs *fs, const struct array *survey, struct survey
     struct call call;
     struct event answered = {0};
     TRY(row->report.flags & REPORT_MOUNTED ? E_OK : E_IO);
-    TRY(undo ? E_OK : check_disk_can_leave(fs->ring, survey, row));
+    TRY(undo ? E_OK : check_disk_can_leave(fs->roster, survey, row));
     const struct rpc_header header = {.op = RPC_DRAIN, .store = row->report.store, .object = !undo};
     rpc_start(fs, &call, &answered, row->node.node, header, NULL);
     const err_t err = rpc_wait(&call, host_now() + PATIENCE);
@@ -223,7 +223,7 @@ err_t departure_find_kept(struct fs *fs, struct array *survey)
     EACH (struct surveyed, row, *survey) {
         uint64_t boot;
         bool would_stay = row->report.row.node && !row->node.drained;
-        if (would_stay || row->node.removed || !members_on_node(&fs->ring->target, row->node.node))
+        if (would_stay || row->node.removed || !members_on_node(&fs->roster->target, row->node.node))
             continue;
         err_t err = host_keep_get(fs, row->node.node, &boot);
         TRY(err == E_NOT_FOUND ? E_OK : err);

@@ -1,4 +1,4 @@
-/* Background work: ring management, repair, scrubbing and garbage collection.
+/* Background work: roster management, repair, scrubbing and garbage collection.
  * The tasks, find_open_inodes, reaper_flush, reaper_throttle and the functions that return an err_t block. */
 #pragma once
 
@@ -30,7 +30,7 @@ struct superseded {
 void reaper_task(struct fs *fs);
 void reaper_add(struct fs *fs, struct garbage garbage);
 /* `written` is the inode after the commit. */
-void reaper_add_superseded(struct fs *fs, const struct value *written, struct superseded chunk, bool may_be_lent);
+void reaper_add_superseded(struct fs *fs, const struct value *written, struct superseded chunk, bool may_be_kept);
 void reaper_resume(struct fs *fs);   /* after a snapshot was removed */
 void reaper_flush(struct fs *fs);    /* waits, for a bounded time, until all that is queued is deleted */
 void reaper_throttle(struct fs *fs); /* the same, if the queue is long */
@@ -44,8 +44,8 @@ void find_open_inodes(struct fs *fs, struct slice inodes, struct array *open);
 /* The inode of the last chunk. */
 struct owner {
     struct value *value;
-    struct array holders; /* see snapshots/holders.h */
-    bool has_no_loans;    /* of earlier states */
+    struct array holders;    /* see snapshots/holders.h */
+    bool has_no_kept_states; /* of earlier states */
 };
 
 void owner_free(struct owner *owner);
@@ -78,43 +78,43 @@ struct surveyed {
 };
 
 /* These fill `survey` with a struct surveyed for each node, or each of its drives. The first two leave out the clients
- * of a large cluster, except this node and the `wanted` ones. `newest_ring`, unless NULL, gets the newest on any disk.
- */
+ * of a large cluster, except this node and the `wanted` ones. `newest_roster`, unless NULL, gets the newest on any disk. */
 err_t survey_take(struct fs *fs, struct array *survey);
 err_t survey_take_also(struct fs *fs, struct node_set wanted, struct array *survey);
-err_t survey_take_all(struct fs *fs, struct array *survey, struct ring **newest_ring);
+err_t survey_take_all(struct fs *fs, struct array *survey, struct roster **newest_roster);
 const struct surveyed *survey_of_member(const struct array *survey, const struct member *member);
 struct free_space survey_space(const struct surveyed *row);
 /* FS_STORE_UP, FS_STORE_DOWN, FS_STORE_FAILED or FS_STORE_LOST. */
-enum fs_store_state survey_state(const struct array *survey, const struct ring *ring, const struct member *member);
+enum fs_store_state survey_state(const struct array *survey, const struct roster *roster, const struct member *member);
 
 /* ---- plan.c: what the next epoch should be. Pure. ---- */
 
-bool plan_can_use(const struct ring *ring, const struct report *report);
+bool plan_can_use(const struct roster *roster, const struct report *report);
 /* `overdue` marks current members that have been away too long. False if nothing should change. */
-bool plan_next_ring(const struct ring *ring, const struct array *survey, const bool overdue[FS_MEMBERS_MAX],
-                    struct ring *next);
+bool plan_next_roster(const struct roster *roster, const struct array *survey, const bool overdue[FS_MEMBERS_MAX],
+                      struct roster *next);
 
 /* Only chooses next->target. Returns the bytes that other stores lack, if a store stays for that reason. */
-uint64_t plan_target(const struct ring *ring, const struct array *survey, const bool overdue[FS_MEMBERS_MAX],
-                     struct ring *next);
+uint64_t plan_target(const struct roster *roster, const struct array *survey, const bool overdue[FS_MEMBERS_MAX],
+                     struct roster *next);
 /* The bytes that lack for rebuilding the overdue stores elsewhere. */
-uint64_t plan_repair_lacking(const struct ring *ring, const struct array *survey, const bool overdue[FS_MEMBERS_MAX]);
+uint64_t plan_repair_lacking(const struct roster *roster, const struct array *survey,
+                             const bool overdue[FS_MEMBERS_MAX]);
 
 /* ---- capacity.c ---- */
 
 /* The bytes that the target members lack: to begin the move from the current ones, or to go on with it. */
-uint64_t capacity_lacking(const struct ring *planned, const struct array *survey, bool begun);
+uint64_t capacity_lacking(const struct roster *planned, const struct array *survey, bool begun);
 /* Changes the survey as if files of that size had been deleted. */
-void capacity_assume_freed(const struct ring *ring, struct array *survey, uint64_t bytes);
+void capacity_assume_freed(const struct roster *roster, struct array *survey, uint64_t bytes);
 
 /* ---- mirroring.c: replicas on the disks of a single node. Only the last function blocks. ---- */
 
-bool mirroring_is_pair(const struct ring *ring);
-bool mirroring_is_wanted(const struct ring *next, const struct array *survey); /* for its target */
-bool mirroring_refuses(const struct ring *ring, const struct array *survey, const struct surveyed *row);
+bool mirroring_is_pair(const struct roster *roster);
+bool mirroring_is_wanted(const struct roster *next, const struct array *survey); /* for its target */
+bool mirroring_refuses(const struct roster *roster, const struct array *survey, const struct surveyed *row);
 /* The size of a mirrored disk that leaves half of another one unused, or 0. */
-uint64_t mirroring_bottleneck(const struct ring *ring, const struct array *survey);
+uint64_t mirroring_bottleneck(const struct roster *roster, const struct array *survey);
 void mirroring_follow_move(struct members *current, const struct array *survey);
 err_t mirroring_switch(struct fs *fs, bool is_on); /* as replicas.set_mirror */
 
@@ -140,7 +140,7 @@ void manager_task(struct fs *fs);
 void manager_request_review(struct fs *fs);
 void manager_tell(struct fs *fs);                /* a disk was added or drained, so the leading manager should look */
 void manager_hear(struct fs *fs, uint32_t node); /* RPC_SWEEP with FS_IDLE */
-/* Finds the ring, or creates the file system. */
+/* Finds the roster, or creates the file system. */
 err_t volume_open(struct fs *fs);
 err_t volume_abandon(struct fs *fs, uint32_t node);
 

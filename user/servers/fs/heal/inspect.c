@@ -6,19 +6,20 @@
 #define PIECES_PER_CALL 64u
 #define HOLDER_SAMPLES  256u
 
-static struct fs_store_row member_row(const struct ring *ring, const struct array *survey, const struct member *member)
+static struct fs_store_row member_row(const struct roster *roster, const struct array *survey,
+                                      const struct member *member)
 {
     const struct report *report = &survey_of_member(survey, member)->report;
     struct fs_store_row row =
         report->store == member->store ? report->row : (struct fs_store_row){.node = member->node};
-    row.state = survey_state(survey, ring, member);
+    row.state = survey_state(survey, roster, member);
     if (row.state == FS_STORE_UP && report->flags & REPORT_STUCK)
         row.state = FS_STORE_FAILED;
-    if (row.state == FS_STORE_UP && report->swept_epoch != ring->epoch && !row.activity)
+    if (row.state == FS_STORE_UP && report->swept_epoch != roster->epoch && !row.activity)
         row.activity = FS_REPAIR;
-    if (row.state == FS_STORE_UP && !members_find(&ring->current, member->store))
+    if (row.state == FS_STORE_UP && !members_find(&roster->current, member->store))
         row.state = FS_STORE_JOINING;
-    else if (row.state == FS_STORE_UP && !members_find(&ring->target, member->store))
+    else if (row.state == FS_STORE_UP && !members_find(&roster->target, member->store))
         row.state = FS_STORE_LEAVING;
     return row;
 }
@@ -30,22 +31,22 @@ static void add_row(struct array *rows, struct fs_store_row store, const char *d
     array_add(rows, SLICE_OF(row));
 }
 
-static void list_stores(const struct ring *ring, const struct array *survey, struct array *rows)
+static void list_stores(const struct roster *roster, const struct array *survey, struct array *rows)
 {
-    for (uint32_t i = 0; i < ring->current.count + ring->target.count; i++) {
-        bool current = i < ring->current.count;
-        const struct member *member = current ? &ring->current.at[i] : &ring->target.at[i - ring->current.count];
-        if (!current && members_find(&ring->current, member->store))
+    for (uint32_t i = 0; i < roster->current.count + roster->target.count; i++) {
+        bool current = i < roster->current.count;
+        const struct member *member = current ? &roster->current.at[i] : &roster->target.at[i - roster->current.count];
+        if (!current && members_find(&roster->current, member->store))
             continue;
         const struct surveyed *found = survey_of_member(survey, member);
-        add_row(rows, member_row(ring, survey, member), found->report.store == member->store ? found->disk : "");
+        add_row(rows, member_row(roster, survey, member), found->report.store == member->store ? found->disk : "");
     }
     EACH (const struct surveyed, other, *survey) {
         const struct report *report = &other->report;
         struct fs_store_row row = report->row;
-        row.state = report->volume && report->volume != ring->volume ? FS_STORE_FOREIGN : FS_STORE_SPARE;
+        row.state = report->volume && report->volume != roster->volume ? FS_STORE_FOREIGN : FS_STORE_SPARE;
         if ((report->store || other->disk[0]) && !(report->flags & REPORT_IN_MEMORY) &&
-            !ring_has_store(ring, report->store))
+            !roster_has_store(roster, report->store))
             add_row(rows, row, other->disk);
     }
 }
@@ -63,19 +64,20 @@ static uint64_t usable_bytes(const uint64_t *bytes, uint32_t count, uint32_t rep
     return usable;
 }
 
-static struct fs_status summarize(const struct ring *ring, const struct array *rows)
+static struct fs_status summarize(const struct roster *roster, const struct array *rows)
 {
-    struct fs_status s = {FS_HEALTHY, ring->epoch, members_replicas(&ring->current), .in_memory = ring->in_memory};
+    struct fs_status s = {FS_HEALTHY, roster->epoch, members_replicas(&roster->current),
+                          .in_memory = roster->in_memory};
     const struct fs_disk_row *all = rows->at;
     uint64_t total[HASHRING_HOSTS] = {0}, unused[HASHRING_HOSTS] = {0};
     uint16_t numbers[HASHRING_HOSTS] = {0}; /* of the units that are present, from 1 */
-    bool absent[FS_MEMBERS_MAX] = {0}, busy = ring_changing(ring), damaged = false, only_abandoned = true;
+    bool absent[FS_MEMBERS_MAX] = {0}, busy = roster_changing(roster), damaged = false, only_abandoned = true;
     uint32_t present = 0;
-    for (uint32_t i = 0; i < ring->current.count; i++) {
+    for (uint32_t i = 0; i < roster->current.count; i++) {
         const struct fs_store_row *row = &all[i].store;
-        uint16_t *number = &numbers[member_unit(&ring->current.at[i])];
+        uint16_t *number = &numbers[member_unit(&roster->current.at[i])];
         absent[i] = row->state >= FS_STORE_DOWN;
-        only_abandoned &= !absent[i] || ring->current.at[i].abandoned;
+        only_abandoned &= !absent[i] || roster->current.at[i].abandoned;
         busy |= row->activity == FS_REPAIR || row->incomplete;
         damaged |= row->damaged > 0;
         if (absent[i])
@@ -88,10 +90,10 @@ static struct fs_status summarize(const struct ring *ring, const struct array *r
     s.store_count = (uint32_t)(rows->bytes / sizeof *all);
     s.total_bytes = usable_bytes(total, present, s.replicas);
     s.free_bytes = usable_bytes(unused, present, s.replicas);
-    s.available_replicas = s.replicas - members_overlap(&ring->current, absent);
+    s.available_replicas = s.replicas - members_overlap(&roster->current, absent);
     if (2 * s.available_replicas <= s.replicas) /* quorums leave abandoned stores out */
         s.health = only_abandoned && present ? FS_REPAIRING : FS_UNAVAILABLE;
-    else if (s.available_replicas < s.replicas || damaged || (s.replicas == 1 && members_stand_alone(&ring->current)))
+    else if (s.available_replicas < s.replicas || damaged || (s.replicas == 1 && members_stand_alone(&roster->current)))
         s.health = FS_DEGRADED;
     else if (busy)
         s.health = FS_REPAIRING;
@@ -99,21 +101,21 @@ static struct fs_status summarize(const struct ring *ring, const struct array *r
 }
 
 /* Whether the store will add a replica as soon as the manager has seen it, or once it is erased. */
-static bool is_awaited(const struct ring *ring, const struct report *report)
+static bool is_awaited(const struct roster *roster, const struct report *report)
 {
-    return !ring_has_store(ring, report->store) && members_hosts(&ring->current) < HASHRING_REPLICAS &&
+    return !roster_has_store(roster, report->store) && members_hosts(&roster->current) < HASHRING_REPLICAS &&
            report->flags & (REPORT_MOUNTED | REPORT_CORRUPT) &&
            !(report->flags & (REPORT_IN_MEMORY | REPORT_DRAINED)) &&
-           (!report->volume || report->volume == ring->volume);
+           (!report->volume || report->volume == roster->volume);
 }
 
 err_t inspect_disks(struct fs *fs, struct fs_status *status, struct array *disk_rows)
 {
     struct array survey = {0};
     err_t err = E_OK;
-    if (!fs->ring)
-        err = ring_refresh(fs);
-    if (!fs->ring) {
+    if (!fs->roster)
+        err = roster_refresh(fs);
+    if (!fs->roster) {
         *status = (struct fs_status){.health = err == E_NOT_FOUND ? FS_UNUSED : FS_UNAVAILABLE};
         return E_OK;
     }
@@ -121,13 +123,13 @@ err_t inspect_disks(struct fs *fs, struct fs_status *status, struct array *disk_
     EACH (struct surveyed, row, survey) {
         row->report.row.free_bytes = free_space_usable(survey_space(row), FOR_ADMIN);
     }
-    list_stores(fs->ring, &survey, disk_rows);
-    *status = summarize(fs->ring, disk_rows);
+    list_stores(fs->roster, &survey, disk_rows);
+    *status = summarize(fs->roster, disk_rows);
     EACH (const struct surveyed, row, survey) { /* a node without a store may know of a repair that is due */
-        if (mirroring_refuses(fs->ring, &survey, row))
+        if (mirroring_refuses(fs->roster, &survey, row))
             continue;
         if (status->health == FS_HEALTHY &&
-            (row->report.row.activity == FS_REPAIR || is_awaited(fs->ring, &row->report)))
+            (row->report.row.activity == FS_REPAIR || is_awaited(fs->roster, &row->report)))
             status->health = FS_REPAIRING;
     }
     array_free(&survey);
@@ -147,7 +149,7 @@ err_t inspect_status(struct fs *fs, struct fs_status *status, struct array *stor
 
 static void credit(struct fs *fs, struct array *holders, uint64_t object, uint64_t bytes)
 {
-    struct placement placement = ring_place(fs->ring, object);
+    struct placement placement = roster_place(fs->roster, object);
     for (uint32_t i = 0; placement.config.current >> i & 1; i++) {
         struct fs_holder first = {.node = placement.replicas[i].node}, *found = NULL;
         EACH (struct fs_holder, holder, *holders) {
@@ -192,7 +194,7 @@ static void add_piece(struct array *pieces, struct fanout *f, uint64_t offset, u
     fanout_end(f);
 }
 
-/* A store in another epoch says nothing about its copy. Its answer makes both sides learn the newer ring. */
+/* A store in another epoch says nothing about its copy. Its answer makes both sides learn the newer roster. */
 static bool ends_for_retry(struct fanout *f, struct retry *retry)
 {
     if (!fanout_with(f, E_STALE_FENCE) || !retry_again(retry))

@@ -1,9 +1,9 @@
-/* Creates the ring on first use and keeps it in step with the cluster. Every server watches the node table. The
+/* Creates the roster on first use and keeps it in step with the cluster. Every server watches the node table. The
  * lowest-numbered one that answers proposes changes; Raft's compare-and-swap makes it harmless if two do.
  *
- * In a large cluster only the nodes of the ring and the lowest-numbered one do that, and only a change of a node of the
- * ring starts a sweep. If a client leaves a write short of a replica, the stores' own catch-up finds it (sweep.c).
- * A client learns a new ring when a store rejects its epoch or fails to answer. */
+ * In a large cluster only the nodes of the roster and the lowest-numbered one do that, and only a change of a node of
+ * the roster starts a sweep. If a client leaves a write short of a replica, the stores' own catch-up finds it
+ * (sweep.c). A client learns a new roster when a store rejects its epoch or fails to answer. */
 #include "heal/heal.h"
 #include "heal/outsiders.h"
 
@@ -11,7 +11,7 @@
 
 #define TICK             (2 * SECOND)
 #define REVIEW_INTERVAL  (30 * SECOND)
-#define REFRESH_INTERVAL (10 * SECOND)   /* of the ring, on a client whose requests fail */
+#define REFRESH_INTERVAL (10 * SECOND)   /* of the roster, on a client whose requests fail */
 #define ABSENCE_LIMIT    (60 * SECOND)   /* after which a store's data is copied elsewhere */
 #define REBOOT_LIMIT     (1800 * SECOND) /* the same for a node that keeps its data */
 #define PARTNER_LIMIT    (8 * SECOND)    /* for one of two mirrored disks that fails in use; writes wait meanwhile */
@@ -33,18 +33,18 @@ struct manager {
     struct outsiders outsiders;
 };
 
-static err_t publish_first(struct fs *fs, const struct ring *first)
+static err_t publish_first(struct fs *fs, const struct roster *first)
 {
     if (fs_has_level(fs, LEVEL_SHARES))
         TRY(host_space_shares_enable(fs));
-    return ring_publish(fs, first);
+    return roster_publish(fs, first);
 }
 
 /* `hurry`: go ahead without the nodes that are up but have not answered. */
 static err_t create_volume(struct fs *fs, bool hurry)
 {
     struct array survey = {0};
-    struct ring *found = NULL, *blank = allocate(sizeof *blank), *first = allocate(sizeof *first);
+    struct roster *found = NULL, *blank = allocate(sizeof *blank), *first = allocate(sizeof *first);
     const bool overdue[FS_MEMBERS_MAX] = {0};
     blank->mirrors_disks = fs_has_level(fs, LEVEL_MIRRORED_DISKS);
     err_t err = E_AGAIN;
@@ -57,9 +57,9 @@ static err_t create_volume(struct fs *fs, bool hurry)
     blank->volume = host_random() | 1;
     blank->in_memory = true;
     if (!err && found) { /* the disks have outlived the cluster's tables */
-        err = ring_publish(fs, found);
+        err = roster_publish(fs, found);
     } else {
-        if (!err && !plan_next_ring(blank, &survey, overdue, first))
+        if (!err && !plan_next_roster(blank, &survey, overdue, first))
             err = E_IO;
         if (!err)
             err = publish_first(fs, first);
@@ -73,17 +73,17 @@ static err_t create_volume(struct fs *fs, bool hurry)
 
 err_t volume_open(struct fs *fs)
 {
-    if (fs->ring)
+    if (fs->roster)
         return E_OK;
     struct retry retry = retry_for(PATIENCE);
     mutex_lock(&fs->creating);
-    for (err_t err = E_OK; !fs->ring && err != E_NOT_SUPPORTED && retry_again(&retry);) {
-        err = ring_refresh(fs);
+    for (err_t err = E_OK; !fs->roster && err != E_NOT_SUPPORTED && retry_again(&retry);) {
+        err = roster_refresh(fs);
         if (err == E_NOT_FOUND)
             create_volume(fs, host_now() + PATIENCE / 2 > retry.deadline);
     }
     mutex_unlock(&fs->creating);
-    return fs->ring ? E_OK : E_IO;
+    return fs->roster ? E_OK : E_IO;
 }
 
 /* Abandons those of the node's stores that are not up. */
@@ -91,30 +91,30 @@ static err_t publish_abandoned(struct fs *fs, const struct array *survey, uint32
 {
     const bool overdue[FS_MEMBERS_MAX] = {0};
     bool is_stuck = false, is_absent = false;
-    if (!members_on_node(&fs->ring->current, node))
+    if (!members_on_node(&fs->roster->current, node))
         return E_NOT_FOUND;
-    struct ring *marked = memcpy(allocate(sizeof *marked), fs->ring, sizeof *marked);
+    struct roster *marked = memcpy(allocate(sizeof *marked), fs->roster, sizeof *marked);
     for (struct member *member = marked->current.at; member < marked->current.at + marked->current.count; member++) {
         if (member->node != node)
             continue;
-        if (survey_state(survey, fs->ring, member) == FS_STORE_UP)
+        if (survey_state(survey, fs->roster, member) == FS_STORE_UP)
             is_stuck |= (survey_of_member(survey, member)->report.flags & REPORT_STUCK) != 0;
         else
             is_absent = member->abandoned = true;
     }
-    if (!is_absent || (is_stuck && members_equal(&marked->current, &fs->ring->current))) {
+    if (!is_absent || (is_stuck && members_equal(&marked->current, &fs->roster->current))) {
         release(marked);
         if (!is_stuck)
             return E_BUSY;
         return sweep_on_node(fs, node, SWEEP_GIVE_UP);
     }
-    struct ring *next = allocate(sizeof *next);
-    plan_next_ring(marked, survey, overdue, next);
+    struct roster *next = allocate(sizeof *next);
+    plan_next_roster(marked, survey, overdue, next);
     next->current = marked->current;
     next->in_memory = marked->in_memory;
     err_t err = E_IO;
     if (next->target.count)
-        err = ring_publish(fs, next);
+        err = roster_publish(fs, next);
     release(marked);
     release(next);
     return err;
@@ -138,11 +138,11 @@ err_t volume_abandon(struct fs *fs, uint32_t node)
 /* Two disks that return together may not mount together. Their time starts when the first one is up. */
 static void track_pair(struct manager *m, const struct array *survey)
 {
-    const struct ring *ring = m->fs->ring;
-    const bool is_pair = mirroring_is_pair(ring);
+    const struct roster *roster = m->fs->roster;
+    const bool is_pair = mirroring_is_pair(roster);
     uint32_t up = 0;
-    for (uint32_t i = 0; is_pair && i < ring->current.count; i++)
-        if (survey_state(survey, ring, &ring->current.at[i]) == FS_STORE_UP)
+    for (uint32_t i = 0; is_pair && i < roster->current.count; i++)
+        if (survey_state(survey, roster, &roster->current.at[i]) == FS_STORE_UP)
             up++;
     m->pair_was_up = up == 2 || (up == 1 && m->pair_was_up);
     if (is_pair && !up)
@@ -152,19 +152,20 @@ static void track_pair(struct manager *m, const struct array *survey)
 /* Returns whether all members are up. */
 static bool track_absences(struct manager *m, const struct array *survey, bool *overdue)
 {
-    const struct ring *ring = m->fs->ring;
+    const struct roster *roster = m->fs->roster;
     bool all_up = true;
     track_pair(m, survey);
-    for (uint32_t i = 0; i < ring->current.count; i++) {
-        const struct member *member = &ring->current.at[i];
-        bool up = survey_state(survey, ring, member) == FS_STORE_UP;
+    for (uint32_t i = 0; i < roster->current.count; i++) {
+        const struct member *member = &roster->current.at[i];
+        bool up = survey_state(survey, roster, member) == FS_STORE_UP;
         if (up || m->absences[i].store != member->store)
             m->absences[i] = (struct absence){.store = up ? 0 : member->store, .since = host_now()};
         m->absences[i].announced |= survey_of_member(survey, member)->keeps_data;
         uint64_t limit = m->absences[i].announced ? REBOOT_LIMIT : ABSENCE_LIMIT;
         if (m->pair_was_up)
             limit = PARTNER_LIMIT;
-        overdue[i] = host_now() - m->absences[i].since >= limit || (!up && !members_find(&ring->target, member->store));
+        overdue[i] =
+            host_now() - m->absences[i].since >= limit || (!up && !members_find(&roster->target, member->store));
         all_up &= up;
     }
     return all_up;
@@ -172,10 +173,10 @@ static bool track_absences(struct manager *m, const struct array *survey, bool *
 
 static void propose(struct fs *fs, const struct array *survey, const bool *overdue)
 {
-    struct ring *next = allocate(sizeof *next);
-    if (plan_next_ring(fs->ring, survey, overdue, next)) {
-        if (ring_publish(fs, next) == E_OK)
-            host_log(fs, "epoch %u: data %s %u stores", next->epoch, ring_changing(next) ? "is moving to" : "is on",
+    struct roster *next = allocate(sizeof *next);
+    if (plan_next_roster(fs->roster, survey, overdue, next)) {
+        if (roster_publish(fs, next) == E_OK)
+            host_log(fs, "epoch %u: data %s %u stores", next->epoch, roster_changing(next) ? "is moving to" : "is on",
                      next->target.count);
         fs->manager.review = true;
     }
@@ -186,7 +187,7 @@ static void report_shortage(struct manager *m, const struct array *survey, const
 {
     char text[160];
     bool has_scratch = false;
-    const uint64_t lacking = m->has_reported_shortage ? 0 : plan_repair_lacking(m->fs->ring, survey, overdue);
+    const uint64_t lacking = m->has_reported_shortage ? 0 : plan_repair_lacking(m->fs->roster, survey, overdue);
     if (!lacking)
         return;
     EACH (const struct surveyed, row, *survey) {
@@ -202,7 +203,7 @@ static void report_refusal(struct manager *m, const struct array *survey)
 {
     bool refuses = false;
     EACH (const struct surveyed, row, *survey) {
-        refuses |= !(row->report.flags & REPORT_DRAINED) && mirroring_refuses(m->fs->ring, survey, row);
+        refuses |= !(row->report.flags & REPORT_DRAINED) && mirroring_refuses(m->fs->roster, survey, row);
     }
     if (refuses && !m->has_reported_refusal)
         host_report(m->fs, "disk", "a disk stays spare because it is too small for a copy of /data; see `fs mirror`");
@@ -212,7 +213,7 @@ static void report_refusal(struct manager *m, const struct array *survey)
 static void report_bottleneck(struct manager *m, const struct array *survey)
 {
     char text[160];
-    const uint64_t bytes = mirroring_bottleneck(m->fs->ring, survey);
+    const uint64_t bytes = mirroring_bottleneck(m->fs->roster, survey);
     if (bytes && !m->has_reported_bottleneck) {
         base_format(text, sizeof text, "the smallest disk limits /data to %llu MiB; see `fs drain` and `fs mirror`",
                     (unsigned long long)(bytes >> 20));
@@ -230,16 +231,16 @@ static bool is_surveyed(const struct array *survey, uint64_t store)
     return false;
 }
 
-/* A store that has left the ring has no votes that a mark could protect. If it returns, it writes a new one. The ring
- * is read after the marks, so it has each member among their stores. */
+/* A store that has left the roster has no votes that a mark could protect. If it returns, it writes a new one. The
+ * roster is read after the marks, so it has each member among their stores. */
 static err_t remove_former_marks(struct fs *fs, const struct array *survey)
 {
     struct array marks = {0};
     err_t err = host_marks_list(fs, &marks);
     if (!err)
-        err = ring_refresh(fs);
+        err = roster_refresh(fs);
     EACH (const struct listed_mark, mark, marks) {
-        if (!err && !ring_has_store(fs->ring, mark->store) && !is_surveyed(survey, mark->store))
+        if (!err && !roster_has_store(fs->roster, mark->store) && !is_surveyed(survey, mark->store))
             err = host_mark_delete(fs, *mark);
     }
     array_free(&marks);
@@ -251,12 +252,12 @@ static void review(struct manager *m)
     struct fs *fs = m->fs;
     struct array survey = {0};
     bool overdue[FS_MEMBERS_MAX] = {0};
-    uint32_t epoch = fs->ring->epoch;
+    uint32_t epoch = fs->roster->epoch;
     fs->manager.review = false;
     bool valid = !survey_take_also(fs, outsiders_choose(&m->outsiders), &survey) && !departure_find_kept(fs, &survey) &&
-                 fs->ring->epoch == epoch;
+                 fs->roster->epoch == epoch;
     if (valid && fs_is_in_large_cluster(fs))
-        outsiders_note_survey(&m->outsiders, fs->ring, &survey);
+        outsiders_note_survey(&m->outsiders, fs->roster, &survey);
     bool all_up = valid && track_absences(m, &survey, overdue), leads = valid, starting = false;
     EACH (const struct surveyed, row, survey) {
         leads &= !row->report.row.node || row->node.node >= fs->node;
@@ -269,7 +270,7 @@ static void review(struct manager *m)
         report_shortage(m, &survey, overdue);
         report_refusal(m, &survey);
         report_bottleneck(m, &survey);
-        if (fs->ring->epoch == epoch)
+        if (fs->roster->epoch == epoch)
             propose(fs, &survey, overdue);
     }
     if (leads && all_up && !fs->manager.review && m->tidied_epoch != epoch && !remove_former_marks(fs, &survey))
@@ -279,7 +280,7 @@ static void review(struct manager *m)
         fs->rpc.missed_write = false;
         sweep_catch_up_everywhere(fs);
     }
-    bool settled = all_up && !starting && !ring_changing(fs->ring);
+    bool settled = all_up && !starting && !roster_changing(fs->roster);
     m->review_at = host_now() + (settled ? REVIEW_INTERVAL : TICK / 2) * (leads ? 1 : 10);
 }
 
@@ -291,7 +292,7 @@ static bool nodes_changed(struct manager *m)
     m->lowest_node = m->fs->node;
     host_nodes(m->fs, &nodes);
     const bool is_large = fs_is_in_large_cluster(m->fs);
-    const struct node_set hosts = ring_hosts(m->fs->ring);
+    const struct node_set hosts = roster_hosts(m->fs->roster);
     EACH (const struct node_state, node, nodes) {
         if (node->up && node->node < m->lowest_node)
             m->lowest_node = node->node;
@@ -313,12 +314,12 @@ static bool delegate(struct manager *m)
     if (m->lowest_node == fs->node)
         return false;
     bool missed = fs->rpc.missed_write;
-    struct buffer *ring = ring_encode(fs->ring);
+    struct buffer *roster = roster_encode(fs->roster);
     fs->manager.review = fs->rpc.missed_write = false;
-    rpc_start(fs, &call, &answered, m->lowest_node, (struct rpc_header){.op = missed ? RPC_SWEEP : RPC_RING}, ring);
+    rpc_start(fs, &call, &answered, m->lowest_node, (struct rpc_header){.op = missed ? RPC_SWEEP : RPC_ROSTER}, roster);
     bool taken = rpc_wait(&call, host_now() + RPC_PATIENCE) == E_OK;
     rpc_end(fs, &call);
-    buffer_drop(ring);
+    buffer_drop(roster);
     fs->rpc.missed_write |= missed && !taken;
     m->review_at = host_now() + REVIEW_INTERVAL;
     if (taken) /* this node stops observing, so what it saw of absent stores no longer counts */
@@ -353,7 +354,7 @@ static void tick_as_client(struct manager *m)
     fs->manager.has_news = false;
     memset(m->absences, 0, sizeof m->absences);
     if (fs->rpc.missed_write && host_now() >= m->refresh_at) {
-        (void)ring_refresh(fs);
+        (void)roster_refresh(fs);
         m->refresh_at = host_now() + REFRESH_INTERVAL;
     }
     fs->rpc.missed_write = has_news;
@@ -374,7 +375,7 @@ void manager_task(struct fs *fs)
         if (has_changed) /* a node that died or returned may have left writes short of a replica */
             fs->manager.review = fs->rpc.missed_write = true;
         if (m.lowest_node == fs->node && fs_is_in_large_cluster(fs))
-            fs->manager.review |= outsiders_are_awaited(&m.outsiders, fs->ring);
+            fs->manager.review |= outsiders_are_awaited(&m.outsiders, fs->roster);
         if ((fs->manager.review || fs->rpc.missed_write || host_now() >= m.review_at) && !delegate(&m))
             review(&m);
     }

@@ -1,7 +1,7 @@
-/* While one node has all stores and the ring has `mirrors_disks`, each disk counts as a node does elsewhere.
+/* While one node has all stores and the roster has `mirrors_disks`, each disk counts as a node does elsewhere.
  *
- * 1. Only the members' domains change, by an ordinary change of the ring. Positions stay, so the one copy that the node
- *    keeps when mirroring ends is nearly always one that it has. Ending it therefore works on full disks.
+ * 1. Only the members' domains change, by an ordinary change of the roster. Positions stay, so the one copy that the
+ * node keeps when mirroring ends is nearly always one that it has. Ending it therefore works on full disks.
  * 2. Data that is already divided among several disks is mirrored only if its copies fit (plan.c).
  * 3. Up to three disks each hold everything, so one that is too small for that stays out. So does one that
  *    would make /data nearly full, since that stops writers and expires snapshots.
@@ -18,12 +18,12 @@ static bool are_all_on(const struct members *members, uint32_t node)
     return true;
 }
 
-bool mirroring_is_pair(const struct ring *ring)
+bool mirroring_is_pair(const struct roster *roster)
 {
-    return members_stand_alone(&ring->current) && ring->current.count == 2;
+    return members_stand_alone(&roster->current) && roster->current.count == 2;
 }
 
-bool mirroring_is_wanted(const struct ring *next, const struct array *survey)
+bool mirroring_is_wanted(const struct roster *next, const struct array *survey)
 {
     const uint32_t node = next->target.at[0].node;
     bool has_drained_disk = false;
@@ -38,18 +38,19 @@ bool mirroring_is_wanted(const struct ring *next, const struct array *survey)
     return members_stand_alone(&next->current) && (next->current.count > 1 || !has_drained_disk);
 }
 
-bool mirroring_refuses(const struct ring *ring, const struct array *survey, const struct surveyed *row)
+bool mirroring_refuses(const struct roster *roster, const struct array *survey, const struct surveyed *row)
 {
-    const struct members *current = &ring->current;
+    const struct members *current = &roster->current;
     uint64_t used_bytes = 0;
     bool has_room = true;
     uint32_t working = 0;
-    if (!ring->mirrors_disks || ring->in_memory || !row->report.row.total_bytes || !are_all_on(current, row->node.node))
+    if (!roster->mirrors_disks || roster->in_memory || !row->report.row.total_bytes ||
+        !are_all_on(current, row->node.node))
         return false;
     if (members_find(current, row->report.store) || current->count > members_replicas(current))
         return false;
     for (const struct member *member = current->at; member < current->at + current->count; member++) {
-        if (survey_state(survey, ring, member) != FS_STORE_UP)
+        if (survey_state(survey, roster, member) != FS_STORE_UP)
             continue;
         const struct free_space space = survey_space(survey_of_member(survey, member));
         used_bytes = larger(used_bytes, space.total_bytes - space.free_bytes);
@@ -62,9 +63,9 @@ bool mirroring_refuses(const struct ring *ring, const struct array *survey, cons
            (bytes < used_bytes || (has_room && free_space_left(filled, FOR_NEW_SNAPSHOT) <= 0));
 }
 
-uint64_t mirroring_bottleneck(const struct ring *ring, const struct array *survey)
+uint64_t mirroring_bottleneck(const struct roster *roster, const struct array *survey)
 {
-    const struct members *target = &ring->target;
+    const struct members *target = &roster->target;
     uint64_t least = UINT64_MAX, most = 0;
     if (!members_stand_alone(target) || target->count > HASHRING_REPLICAS)
         return 0;
@@ -93,11 +94,11 @@ void mirroring_follow_move(struct members *current, const struct array *survey)
         current->at[i].node = (uint16_t)node;
 }
 
-static bool copies_fit(const struct ring *ring, const struct array *survey)
+static bool copies_fit(const struct roster *roster, const struct array *survey)
 {
     const bool overdue[FS_MEMBERS_MAX] = {0};
-    struct ring *next = allocate(sizeof *next);
-    (void)plan_target(ring, survey, overdue, next);
+    struct roster *next = allocate(sizeof *next);
+    (void)plan_target(roster, survey, overdue, next);
     const bool fit = !mirroring_is_wanted(next, survey) || members_stand_alone(&next->target);
     release(next);
     return fit;
@@ -106,16 +107,16 @@ static bool copies_fit(const struct ring *ring, const struct array *survey)
 static err_t try_switch(struct fs *fs, bool is_on)
 {
     struct array survey = {0};
-    TRY(ring_refresh(fs));
-    if (fs->ring->mirrors_disks == is_on)
+    TRY(roster_refresh(fs));
+    if (fs->roster->mirrors_disks == is_on)
         return E_OK;
     err_t err = survey_take(fs, &survey);
-    struct ring *next = memcpy(allocate(sizeof *next), fs->ring, sizeof *next);
+    struct roster *next = memcpy(allocate(sizeof *next), fs->roster, sizeof *next);
     next->epoch++;
     next->mirrors_disks = is_on;
     if (!err && !copies_fit(next, &survey))
         err = E_FULL;
-    else if (!err && ring_publish(fs, next) != E_OK)
+    else if (!err && roster_publish(fs, next) != E_OK)
         err = E_IO;
     release(next);
     array_free(&survey);

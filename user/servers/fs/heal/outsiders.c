@@ -11,14 +11,14 @@ uint64_t node_digest(const struct node_state *node, uint64_t seed)
 
 void outsiders_note_nodes(struct outsiders *o, struct fs *fs, const struct array *node_states)
 {
-    const struct node_set hosts = ring_hosts(fs->ring);
+    const struct node_set hosts = roster_hosts(fs->roster);
     struct node_set up = {0};
     node_set_subtract(&o->hosts, &hosts);
     node_set_unite(&o->fresh, &o->hosts); /* the question tells them that they have left */
     o->hosts = hosts;
-    if (o->in_memory != fs->ring->in_memory)
+    if (o->in_memory != fs->roster->in_memory)
         node_set_unite(&o->fresh, &o->spares);
-    o->in_memory = fs->ring->in_memory;
+    o->in_memory = fs->roster->in_memory;
     node_set_unite(&o->fresh, &fs->manager.callers);
     fs->manager.callers = (struct node_set){0};
     array_grow(&o->digests, (CLUSTER_NODES_MAX + 1) * sizeof(uint64_t));
@@ -37,9 +37,9 @@ void outsiders_note_nodes(struct outsiders *o, struct fs *fs, const struct array
     node_set_intersect(&o->spares, &up);
 }
 
-bool outsiders_are_awaited(const struct outsiders *o, const struct ring *ring)
+bool outsiders_are_awaited(const struct outsiders *o, const struct roster *roster)
 {
-    return !node_set_is_empty(&o->fresh) && (ring->in_memory || members_hosts(&ring->target) < RING_HOSTS_MAX);
+    return !node_set_is_empty(&o->fresh) && (roster->in_memory || members_hosts(&roster->target) < ROSTER_HOSTS_MAX);
 }
 
 static void add_first(struct node_set *chosen, const struct outsiders *o, struct node_set from, uint32_t most)
@@ -57,17 +57,17 @@ struct node_set outsiders_choose(const struct outsiders *o)
     return chosen;
 }
 
-/* It is silent, mounting, drained or yet to be erased. Or the ring is about to take its store. */
-static bool may_change(const struct ring *ring, const struct report *report)
+/* It is silent, mounting, drained or yet to be erased. Or the roster is about to take its store. */
+static bool may_change(const struct roster *roster, const struct report *report)
 {
     if (!(report->flags & REPORT_MOUNTED) || report->flags & (REPORT_CORRUPT | REPORT_DRAINED))
         return true;
-    if (ring_has_store(ring, report->store))
+    if (roster_has_store(roster, report->store))
         return true;
-    return ring->in_memory && !(report->flags & REPORT_IN_MEMORY) && plan_can_use(ring, report);
+    return roster->in_memory && !(report->flags & REPORT_IN_MEMORY) && plan_can_use(roster, report);
 }
 
-void outsiders_note_survey(struct outsiders *o, const struct ring *ring, const struct array *survey)
+void outsiders_note_survey(struct outsiders *o, const struct roster *roster, const struct array *survey)
 {
     EACH (const struct surveyed, row, *survey) {
         node_set_remove(&o->fresh, row->node.node);
@@ -78,10 +78,10 @@ void outsiders_note_survey(struct outsiders *o, const struct ring *ring, const s
         const struct report *report = &row->report;
         if (!row->node.up || row->node.removed)
             continue;
-        if (may_change(ring, report))
+        if (may_change(roster, report))
             node_set_add(&o->watched, row->node.node);
-        else if (!row->node.drained && plan_can_use(ring, report) &&
-                 ring->in_memory == !!(report->flags & REPORT_IN_MEMORY))
+        else if (!row->node.drained && plan_can_use(roster, report) &&
+                 roster->in_memory == !!(report->flags & REPORT_IN_MEMORY))
             node_set_add(&o->spares, row->node.node);
     }
 }

@@ -1,35 +1,35 @@
-/* Chooses the ring's members, and decides when a change is complete. A store that is drained, overdue or removed
+/* Chooses the roster's members, and decides when a change is complete. A store that is drained, overdue or removed
  *   - leaves the target only if three nodes remain in it, or its own does, or it is removed, and only if the others
  * have room for its data;
  *   - returns to the target if they run out of room during the move;
- *   - leaves the ring only once every object is on all of its new replicas.
+ *   - leaves the roster only once every object is on all of its new replicas.
  *
- * A ring has at most RING_HOSTS_MAX nodes. If more have a store, its members keep their places, also while they are
+ * A roster has at most ROSTER_HOSTS_MAX nodes. If more have a store, its members keep their places, also while they are
  * away and not overdue. A free place goes to a node of the failure domain that has the fewest stores. */
 #include "heal/heal.h"
 
 #define WEIGHT_UNIT (16u << 20)
 
 struct plan {
-    const struct ring *ring;
+    const struct roster *roster;
     const struct array *survey;
-    struct ring *next;
+    struct roster *next;
     bool wants_memory;
     bool shares_nodes; /* some node has several disks, so the format level permits that */
     bool mirrors;      /* the target members stand alone */
-    bool is_crowded;   /* more nodes were surveyed than the ring can have */
+    bool is_crowded;   /* more nodes were surveyed than the roster can have */
 };
 
-bool plan_can_use(const struct ring *ring, const struct report *report)
+bool plan_can_use(const struct roster *roster, const struct report *report)
 {
-    const struct member *member = members_find(&ring->current, report->store);
+    const struct member *member = members_find(&roster->current, report->store);
     return report->flags & REPORT_MOUNTED && !(report->flags & REPORT_CORRUPT) && !(member && member->abandoned) &&
-           (!report->volume || report->volume == ring->volume);
+           (!report->volume || report->volume == roster->volume);
 }
 
 static bool is_lost(const struct plan *p, const struct member *member)
 {
-    const enum fs_store_state state = survey_state(p->survey, p->ring, member);
+    const enum fs_store_state state = survey_state(p->survey, p->roster, member);
     return state == FS_STORE_LOST ||
            (state == FS_STORE_FAILED && survey_of_member(p->survey, member)->report.flags & REPORT_CORRUPT);
 }
@@ -59,7 +59,7 @@ static void add_member(const struct plan *p, struct member member)
     if (members->count == (p->shares_nodes ? FS_MEMBERS_MAX : FS_STORES_MAX) || members_find(members, member.store))
         return;
     const struct member *sibling = p->shares_nodes ? members_on_node(members, member.node) : NULL;
-    if (!sibling && members_hosts(members) >= RING_HOSTS_MAX)
+    if (!sibling && members_hosts(members) >= ROSTER_HOSTS_MAX)
         return;
     if (sibling) {
         member.position += member_host(sibling) - member_host(&member);
@@ -90,10 +90,10 @@ static bool is_taken(const struct plan *p, const struct members *members, uint32
 /* A store that takes a lost one's position gets exactly its objects. */
 static uint16_t new_position(const struct plan *p, uint32_t node)
 {
-    const struct member *sibling = members_on_node(&p->ring->current, node);
+    const struct member *sibling = members_on_node(&p->roster->current, node);
     uint32_t position = sibling ? member_host(sibling) : node;
     while (p->shares_nodes &&
-           (is_taken(p, &p->ring->current, node, position) || is_taken(p, &p->ring->target, node, position) ||
+           (is_taken(p, &p->roster->current, node, position) || is_taken(p, &p->roster->target, node, position) ||
             member_at(&p->next->target, node, position)))
         position += HASHRING_HOSTS;
     return (uint16_t)position;
@@ -107,7 +107,7 @@ static uint32_t domain_of(const struct surveyed *row)
 
 static bool is_suitable(const struct plan *p, const struct report *report)
 {
-    return plan_can_use(p->ring, report) && p->wants_memory == !!(report->flags & REPORT_IN_MEMORY);
+    return plan_can_use(p->roster, report) && p->wants_memory == !!(report->flags & REPORT_IN_MEMORY);
 }
 
 static bool is_drained(const struct surveyed *row)
@@ -120,11 +120,11 @@ static void add_store(const struct plan *p, const struct surveyed *row)
     const struct report *report = &row->report;
     if (!is_suitable(p, report))
         return;
-    if (mirroring_refuses(p->ring, p->survey, row))
+    if (mirroring_refuses(p->roster, p->survey, row))
         return;
-    const struct member *known = members_find(&p->ring->current, report->store);
+    const struct member *known = members_find(&p->roster->current, report->store);
     if (!known)
-        known = members_find(&p->ring->target, report->store);
+        known = members_find(&p->roster->target, report->store);
     struct member member = {.store = report->store, .node = (uint16_t)row->node.node};
     member.position = known ? known->position : new_position(p, member.node);
     member.weight = (uint32_t)smaller(larger(report->row.total_bytes / WEIGHT_UNIT, 1), HASHRING_WEIGHT_MAX);
@@ -134,8 +134,8 @@ static void add_store(const struct plan *p, const struct surveyed *row)
 
 static bool may_return(const struct plan *p, const struct member *member)
 {
-    return p->wants_memory == p->ring->in_memory && !is_lost(p, member) &&
-           survey_state(p->survey, p->ring, member) != FS_STORE_UP;
+    return p->wants_memory == p->roster->in_memory && !is_lost(p, member) &&
+           survey_state(p->survey, p->roster, member) != FS_STORE_UP;
 }
 
 static bool is_needed(const struct plan *p, uint32_t node)
@@ -222,10 +222,10 @@ static const struct surveyed *best_newcomer(const struct plan *p, const struct n
 static void add_newcomers(const struct plan *p)
 {
     struct node_set tried = {0};
-    add_undrained(p, &p->ring->target);
+    add_undrained(p, &p->roster->target);
     for (uint32_t i = 0; i < p->next->target.count; i++)
         node_set_add(&tried, p->next->target.at[i].node);
-    while (members_hosts(&p->next->target) < RING_HOSTS_MAX) {
+    while (members_hosts(&p->next->target) < ROSTER_HOSTS_MAX) {
         const struct surveyed *best = best_newcomer(p, &tried);
         if (!best)
             break;
@@ -246,9 +246,9 @@ static void choose_target(const struct plan *p, const bool *overdue)
     add_returning(p, overdue, false);
     if (p->is_crowded)
         add_newcomers(p);
-    add_drained(p, &p->ring->target);
+    add_drained(p, &p->roster->target);
     add_drained(p, current);
-    add_drained(p, NULL); /* last, because a node that has left the ring may be wiped at any time */
+    add_drained(p, NULL); /* last, because a node that has left the roster may be wiped at any time */
     add_returning(p, overdue, true);
     for (uint32_t i = 0; i < current->count; i++)
         add_overdue_if_needed(p, current->at[i].node);
@@ -264,8 +264,8 @@ static void mirror_target(struct plan *p, const bool *overdue)
         return;
     p->mirrors = true;
     choose_target(p, overdue);
-    const bool is_divided = p->ring->current.count > 1 && !members_stand_alone(&p->ring->current);
-    if (is_divided && capacity_lacking(p->next, p->survey, members_stand_alone(&p->ring->target))) {
+    const bool is_divided = p->roster->current.count > 1 && !members_stand_alone(&p->roster->current);
+    if (is_divided && capacity_lacking(p->next, p->survey, members_stand_alone(&p->roster->target))) {
         p->mirrors = false;
         choose_target(p, overdue);
     }
@@ -275,7 +275,7 @@ static void mirror_target(struct plan *p, const bool *overdue)
 static bool leaves_by_choice(const struct plan *p, const struct member *member)
 {
     const struct members *target = &p->next->target;
-    return p->wants_memory == p->ring->in_memory && !member->abandoned && !members_find(target, member->store) &&
+    return p->wants_memory == p->roster->in_memory && !member->abandoned && !members_find(target, member->store) &&
            !member_at(target, member->node, member->position) &&
            (!is_lost(p, member) || survey_of_member(p->survey, member)->node.removed);
 }
@@ -285,7 +285,7 @@ static void take_back(const struct plan *p, struct member member)
 {
     struct members *target = &p->next->target;
     uint32_t newcomer = 0, kept = 0;
-    if (members_hosts(target) == RING_HOSTS_MAX && !members_on_node(target, member.node))
+    if (members_hosts(target) == ROSTER_HOSTS_MAX && !members_on_node(target, member.node))
         for (uint32_t i = 0; i < target->count; i++)
             if (!members_on_node(&p->next->current, target->at[i].node))
                 newcomer = target->at[i].node;
@@ -303,7 +303,7 @@ static uint64_t keep_unless_it_fits(const struct plan *p, bool begun)
     bool leaves[FS_MEMBERS_MAX] = {0}, any = false;
     for (uint32_t i = 0; i < current->count; i++) {
         leaves[i] =
-            leaves_by_choice(p, &current->at[i]) && begun == !members_find(&p->ring->target, current->at[i].store);
+            leaves_by_choice(p, &current->at[i]) && begun == !members_find(&p->roster->target, current->at[i].store);
         any |= leaves[i];
     }
     uint64_t lacking = any && p->next->target.count ? capacity_lacking(p->next, p->survey, begun) : 0;
@@ -318,14 +318,15 @@ static bool is_mirrored(const struct plan *p, const struct member *member)
     const struct members *current = &p->next->current;
     bool mirrored = members_replicas(current) == 2;
     for (const struct member *other = current->at; mirrored && other < current->at + current->count; other++)
-        mirrored = member_unit(other) == member_unit(member) || survey_state(p->survey, p->ring, other) == FS_STORE_UP;
+        mirrored =
+            member_unit(other) == member_unit(member) || survey_state(p->survey, p->roster, other) == FS_STORE_UP;
     return mirrored;
 }
 
 static bool partner_can_go_on(const struct plan *p, uint32_t index)
 {
     const struct members *current = &p->next->current;
-    if (!mirroring_is_pair(p->ring) || !is_mirrored(p, &current->at[index]))
+    if (!mirroring_is_pair(p->roster) || !is_mirrored(p, &current->at[index]))
         return false;
     const struct report *partner = &survey_of_member(p->survey, &current->at[1 - index])->report;
     return !(partner->flags & (REPORT_IN_DOUBT | REPORT_STUCK));
@@ -341,7 +342,7 @@ static void update_current(const struct plan *p, const bool *overdue)
         const struct surveyed *row = survey_of_member(p->survey, member);
         if (row->report.store == member->store)
             member->node = (uint16_t)row->node.node;
-        if (is_lost(p, member) && (p->ring->in_memory || is_mirrored(p, member)))
+        if (is_lost(p, member) && (p->roster->in_memory || is_mirrored(p, member)))
             member->abandoned = true;
         if (overdue[i] && partner_can_go_on(p, i))
             member->abandoned = true;
@@ -352,13 +353,13 @@ static void update_current(const struct plan *p, const bool *overdue)
 /* Everything committed is on a majority of its current replicas, so one of each majority must have swept. */
 static bool data_has_moved(const struct plan *p)
 {
-    const struct members *current = &p->ring->current;
+    const struct members *current = &p->roster->current;
     bool unswept[FS_MEMBERS_MAX] = {0};
     for (uint32_t i = 0; i < current->count; i++) {
         const struct report *report = &survey_of_member(p->survey, &current->at[i])->report;
         unswept[i] = !current->at[i].abandoned &&
-                     (report->store != current->at[i].store || report->swept_epoch != p->ring->epoch);
-        if (unswept[i] && survey_state(p->survey, p->ring, &current->at[i]) == FS_STORE_UP)
+                     (report->store != current->at[i].store || report->swept_epoch != p->roster->epoch);
+        if (unswept[i] && survey_state(p->survey, p->roster, &current->at[i]) == FS_STORE_UP)
             return false;
     }
     return !members_have_majority(current, unswept);
@@ -367,7 +368,7 @@ static bool data_has_moved(const struct plan *p)
 /* A majority is enough to go on, but a store that could stay goes only when nothing is short of a replica. */
 static bool replicas_are_complete(const struct plan *p)
 {
-    const struct members *current = &p->ring->current;
+    const struct members *current = &p->roster->current;
     bool gives_up_copies = false, incomplete = false;
     for (const struct member *member = current->at; member < current->at + current->count; member++) {
         const struct report *report = &survey_of_member(p->survey, member)->report;
@@ -377,25 +378,25 @@ static bool replicas_are_complete(const struct plan *p)
     return !gives_up_copies || !incomplete;
 }
 
-static struct plan begin_plan(const struct ring *ring, const struct array *survey, struct ring *next)
+static struct plan begin_plan(const struct roster *roster, const struct array *survey, struct roster *next)
 {
-    struct plan p = {ring, survey, next, ring->in_memory, ring_shares_nodes(ring), false, false};
-    struct node_set nodes = ring_hosts(ring);
+    struct plan p = {roster, survey, next, roster->in_memory, roster_shares_nodes(roster), false, false};
+    struct node_set nodes = roster_hosts(roster);
     EACH (const struct surveyed, row, *survey) {
         node_set_add(&nodes, row->node.node);
         p.shares_nodes |= row->has_siblings;
-        if (plan_can_use(ring, &row->report) && !(row->report.flags & REPORT_IN_MEMORY))
+        if (plan_can_use(roster, &row->report) && !(row->report.flags & REPORT_IN_MEMORY))
             p.wants_memory = false;
     }
-    p.is_crowded = node_set_count(&nodes) > RING_HOSTS_MAX;
+    p.is_crowded = node_set_count(&nodes) > ROSTER_HOSTS_MAX;
     return p;
 }
 
-uint64_t plan_target(const struct ring *ring, const struct array *survey, const bool overdue[FS_MEMBERS_MAX],
-                     struct ring *next)
+uint64_t plan_target(const struct roster *roster, const struct array *survey, const bool overdue[FS_MEMBERS_MAX],
+                     struct roster *next)
 {
-    struct plan p = begin_plan(ring, survey, next);
-    *next = *ring;
+    struct plan p = begin_plan(roster, survey, next);
+    *next = *roster;
     next->epoch++;
     update_current(&p, overdue);
     choose_target(&p, overdue);
@@ -404,27 +405,28 @@ uint64_t plan_target(const struct ring *ring, const struct array *survey, const 
     return lacking + keep_unless_it_fits(&p, true);
 }
 
-uint64_t plan_repair_lacking(const struct ring *ring, const struct array *survey, const bool overdue[FS_MEMBERS_MAX])
+uint64_t plan_repair_lacking(const struct roster *roster, const struct array *survey,
+                             const bool overdue[FS_MEMBERS_MAX])
 {
-    if (!members_overlap(&ring->current, overdue))
+    if (!members_overlap(&roster->current, overdue))
         return 0;
-    struct ring *next = allocate(sizeof *next);
-    const uint64_t lacking = plan_target(ring, survey, overdue, next);
+    struct roster *next = allocate(sizeof *next);
+    const uint64_t lacking = plan_target(roster, survey, overdue, next);
     release(next);
     return lacking;
 }
 
-bool plan_next_ring(const struct ring *ring, const struct array *survey, const bool overdue[FS_MEMBERS_MAX],
-                    struct ring *next)
+bool plan_next_roster(const struct roster *roster, const struct array *survey, const bool overdue[FS_MEMBERS_MAX],
+                      struct roster *next)
 {
-    struct plan p = begin_plan(ring, survey, next);
-    plan_target(ring, survey, overdue, next);
+    struct plan p = begin_plan(roster, survey, next);
+    plan_target(roster, survey, overdue, next);
     if (!next->target.count)
         return false;
-    if (ring->current.count) {
-        if (!members_equal(&next->current, &ring->current) || !members_equal(&next->target, &ring->target))
+    if (roster->current.count) {
+        if (!members_equal(&next->current, &roster->current) || !members_equal(&next->target, &roster->target))
             return true;
-        if (!ring_changing(ring) || !data_has_moved(&p) || !replicas_are_complete(&p))
+        if (!roster_changing(roster) || !data_has_moved(&p) || !replicas_are_complete(&p))
             return false;
     }
     next->current = next->target;

@@ -1,12 +1,12 @@
 /* Deletes superseded chunks and unlinked inodes in batches, after the call that made them garbage has returned.
  *   - The queue is in memory and bounded. What it drops or a crash loses is found by collect.c.
  *   - An inode is deleted before its chunks, so no inode names a chunk that is gone.
- *   - A chunk stays if a version of its inode has it, and waits while a loan may have it.
+ *   - A chunk stays if a version of its inode has it, and waits while a kept state may have it.
  *   - An inode without links stays while a reachable node has it open, and is checked again later.
  *   - A transaction's record is deleted only after its intents have been replaced. */
 #include "files/names/links.h"
 #include "heal/heal.h"
-#include "mappings/loans.h"
+#include "mappings/kept_states.h"
 #include "quorum/chunk.h"
 #include "snapshots/holders.h"
 #include "snapshots/transfer.h"
@@ -25,7 +25,7 @@ struct shared {
     uint64_t inode;
     uint32_t stamp; /* of the commit */
     bool has_versions;
-    uint64_t lent_below; /* the version after the commit; 0: no loan has the chunk */
+    uint64_t kept_below; /* the version after the commit; 0: no kept state has the chunk */
     struct superseded chunk;
 };
 
@@ -62,11 +62,11 @@ static void add_shared(struct fs *fs, const struct shared *shared)
     hurry(fs);
 }
 
-void reaper_add_superseded(struct fs *fs, const struct value *written, struct superseded chunk, bool may_be_lent)
+void reaper_add_superseded(struct fs *fs, const struct value *written, struct superseded chunk, bool may_be_kept)
 {
     const struct shared shared = {written->id, written->stamp, written->versions.bytes > 0,
-                                  may_be_lent ? written->history.version : 0, chunk};
-    if (shared.has_versions || may_be_lent)
+                                  may_be_kept ? written->history.version : 0, chunk};
+    if (shared.has_versions || may_be_kept)
         add_shared(fs, &shared);
     else
         reaper_add(fs, garbage_of(chunk));
@@ -177,7 +177,7 @@ static err_t delete_register(struct fs *fs, uint64_t id)
 
 void find_open_inodes(struct fs *fs, struct slice inodes, struct array *open)
 {
-    if (inodes.bytes && loans_broadcast(fs, RPC_IS_OPEN, inodes, open) != E_OK)
+    if (inodes.bytes && kept_states_broadcast(fs, RPC_IS_OPEN, inodes, open) != E_OK)
         array_add(open, inodes);
 }
 
@@ -275,8 +275,8 @@ static err_t delete_in_groups(struct fs *fs, struct slice batch, struct slice fi
 /* They take over once the quorum is back. */
 static void leave_to_audits(struct fs *fs, err_t err)
 {
-    for (uint32_t i = 0; err == E_IO && i < fs->ring->target.count; i++)
-        node_set_add(&fs->rpc.missed_deletes, fs->ring->target.at[i].node);
+    for (uint32_t i = 0; err == E_IO && i < fs->roster->target.count; i++)
+        node_set_add(&fs->rpc.missed_deletes, fs->roster->target.at[i].node);
     fs->rpc.missed_write |= err == E_IO;
 }
 
@@ -354,38 +354,38 @@ static void reap_shared(struct fs *fs, struct slice queue)
     holders_free(&holders);
 }
 
-static void find_lent_inodes(struct fs *fs, struct slice shared, struct array *lent)
+static void find_kept_inodes(struct fs *fs, struct slice shared, struct array *staying)
 {
     struct array recalls = {0};
-    struct loan_recall last = {0};
+    struct kept_state_recall last = {0};
     EACH (const struct shared, s, shared) {
-        if (!s->lent_below || (s->inode == last.inode && s->lent_below == last.below_version))
+        if (!s->kept_below || (s->inode == last.inode && s->kept_below == last.below_version))
             continue;
-        last = (struct loan_recall){s->inode, s->lent_below};
+        last = (struct kept_state_recall){s->inode, s->kept_below};
         array_add(&recalls, SLICE_OF(last));
         if (recalls.bytes == BATCH_ITEMS * sizeof last) {
-            loans_recall(fs, array_slice(&recalls), lent);
+            kept_states_recall(fs, array_slice(&recalls), staying);
             recalls.bytes = 0;
         }
     }
-    loans_recall(fs, array_slice(&recalls), lent);
+    kept_states_recall(fs, array_slice(&recalls), staying);
     array_free(&recalls);
 }
 
-static bool is_lent(const struct shared *s, const struct array *lent)
+static bool is_kept(const struct shared *s, const struct array *staying)
 {
-    return loans_keep(array_slice(lent), (struct loan_recall){s->inode, s->lent_below});
+    return kept_states_keep(array_slice(staying), (struct kept_state_recall){s->inode, s->kept_below});
 }
 
 /* Leaves in `shared` what only a snapshot may have. */
-static void sort_out_shared(struct fs *fs, struct array *shared, struct array *queue, struct array *still_lent)
+static void sort_out_shared(struct fs *fs, struct array *shared, struct array *queue, struct array *still_kept)
 {
-    struct array lent = {0}, left = {0};
-    find_lent_inodes(fs, array_slice(shared), &lent);
+    struct array staying = {0}, left = {0};
+    find_kept_inodes(fs, array_slice(shared), &staying);
     EACH (const struct shared, s, *shared) {
         const struct garbage garbage = garbage_of(s->chunk);
-        if (is_lent(s, &lent)) {
-            array_add(still_lent, SLICE_OF(*s));
+        if (is_kept(s, &staying)) {
+            array_add(still_kept, SLICE_OF(*s));
             fs->reaper.finished++;
         } else if (s->has_versions) {
             array_add(&left, SLICE_OF(*s));
@@ -394,7 +394,7 @@ static void sort_out_shared(struct fs *fs, struct array *shared, struct array *q
         }
     }
     host_wake(&fs->reaper.progress);
-    array_free(&lent);
+    array_free(&staying);
     array_free(shared);
     *shared = left;
 }
@@ -412,24 +412,24 @@ static void await_end_of_series(struct fs *fs)
 
 void reaper_task(struct fs *fs)
 {
-    struct array still_open = {0}, still_lent = {0};
+    struct array still_open = {0}, still_kept = {0};
     for (;;) {
         if (!fs->reaper.queue.bytes && !fs->reaper.shared.bytes)
             host_wait(&fs->reaper.work,
-                      still_open.bytes || still_lent.bytes ? host_now() + RECHECK_DELAY : DEADLINE_NEVER);
+                      still_open.bytes || still_kept.bytes ? host_now() + RECHECK_DELAY : DEADLINE_NEVER);
         EACH (const struct packed_id, inode, still_open) {
             reaper_add(fs, (struct garbage){GARBAGE_LINK, inode->id, 0});
         }
         array_free(&still_open);
-        EACH (const struct shared, s, still_lent) {
+        EACH (const struct shared, s, still_kept) {
             add_shared(fs, s);
         }
-        array_free(&still_lent);
+        array_free(&still_kept);
         await_end_of_series(fs);
         struct array queue = fs->reaper.queue, shared = fs->reaper.shared;
         fs->reaper.queue = fs->reaper.shared = (struct array){0};
         pause_for(BATCH_DELAY);
-        sort_out_shared(fs, &shared, &queue, &still_lent);
+        sort_out_shared(fs, &shared, &queue, &still_kept);
         for (struct slice rest = array_slice(&queue); rest.bytes;) {
             struct slice batch = {rest.at, smaller(rest.bytes, BATCH_ITEMS * sizeof(struct garbage))};
             reap_batch(fs, batch, &still_open);

@@ -55,7 +55,7 @@ static void list_member(struct sweep *s, const struct member *member, struct bat
         add_list(b, buffer_slice(call.reply), chunks ? sizeof(struct chunk_header) : sizeof(struct packed_id),
                  chunks ? offsetof(struct chunk_header, id) : 0);
     if (err && chunks && !b->skipped_member && member->store != s->store &&
-        members_replicas(&s->fs->ring->current) > 2) {
+        members_replicas(&s->fs->roster->current) > 2) {
         b->skipped_member = true;
     } else {
         b->complete &= !err || (err == E_BUSY && member->store == s->store);
@@ -68,8 +68,8 @@ static void list_member(struct sweep *s, const struct member *member, struct bat
 static void list_batch(struct sweep *s, struct batch *b)
 {
     list_member(s, &(struct member){.store = s->store, .node = (uint16_t)s->fs->node}, b);
-    for (uint32_t i = 0; i < s->fs->ring->current.count; i++) {
-        struct member member = s->fs->ring->current.at[i];
+    for (uint32_t i = 0; i < s->fs->roster->current.count; i++) {
+        struct member member = s->fs->roster->current.at[i];
         if (member.store != s->store && !member.abandoned)
             list_member(s, &member, b);
     }
@@ -112,7 +112,7 @@ static err_t start_adoption(struct sweep *s, struct fanout *read, struct call *a
     fanout_wait_all(read);
     TRY(sweep_ask(s, RPC_PEEK, id, SLICE_OF(none), &own));
     err_t err = E_STALE_FENCE;
-    if (s->fs->ring->epoch == s->epoch)
+    if (s->fs->roster->epoch == s->epoch)
         err = choose(s, read, own, &chosen);
     if (!err) {
         struct paxos_ballot ballot = accepted_in(chosen);
@@ -194,7 +194,7 @@ static err_t recall_range(struct sweep *s, struct doubt range, uint32_t doubts_r
         if (b.complete || gives_up)
             err = recall_objects(s, &b);
         array_free(&b.ids);
-        if (store->doubts_raised != doubts_raised || s->fs->ring->epoch != s->epoch)
+        if (store->doubts_raised != doubts_raised || s->fs->roster->epoch != s->epoch)
             return E_AGAIN;
         if (!err || (gives_up && range.table == TABLE_CHUNKS))
             doubt_remove(store, b.range);

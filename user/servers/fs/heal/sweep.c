@@ -2,8 +2,8 @@
  *
  * 1. `swept_epoch` says that all the store holds is on a quorum of that epoch's target. The store closes the earlier
  *    epochs before the last pass, so nothing can arrive from them behind it. A store in doubt has not swept.
- * 2. A full pass visits everything. Repair needs one only when the ring's members change. Its position is saved, up to
- *    the first object that it could not complete. round.c remembers the rest.
+ * 2. A full pass visits everything. Repair needs one only when the roster's members change. Its position is saved, up
+ * to the first object that it could not complete. round.c remembers the rest.
  * 3. Otherwise the store catches up: it compares the records that changed since all replicas last had everything.
  *    Every acknowledged change is on a majority, so one of those stores finds what a replica missed. */
 #include "heal/sweep.h"
@@ -46,12 +46,12 @@ err_t sweep_broadcast(struct fs *fs, enum sweep_kind kind)
     return E_OK;
 }
 
-/* While the ring changes, release 0.4 leads other objects. The seed keeps its position from being used. */
-static uint64_t members_digest(const struct ring *ring)
+/* While the roster changes, release 0.4 leads other objects. The seed keeps its position from being used. */
+static uint64_t members_digest(const struct roster *roster)
 {
-    uint64_t current =
-        checksum((struct slice){ring->current.at, ring->current.count * sizeof(struct member)}, ring_changing(ring));
-    return checksum((struct slice){ring->target.at, ring->target.count * sizeof(struct member)}, current) | 1;
+    uint64_t current = checksum((struct slice){roster->current.at, roster->current.count * sizeof(struct member)},
+                                roster_changing(roster));
+    return checksum((struct slice){roster->target.at, roster->target.count * sizeof(struct member)}, current) | 1;
 }
 
 static err_t load_notes(struct schedule *plan, const struct sweep *s)
@@ -109,7 +109,7 @@ static err_t run_full_pass(struct schedule *plan, struct sweep *s, struct sweep_
     plan->round.visited = pace.visited;
     for (uint64_t save_at = host_now() + SAVE_INTERVAL; state->pass < PASSES;) {
         drive->sweep.is_leading = state->pass <= LEADING_CHUNKS;
-        if (state->pass == OTHER_CHUNKS && !state->after && ring_changing(fs->ring))
+        if (state->pass == OTHER_CHUNKS && !state->after && roster_changing(fs->roster))
             pass_await_leaders(s);
         TRY(pass_advance(s, state, &pace));
         round_advance(&plan->round, s, state);
@@ -153,8 +153,8 @@ static err_t repair_store(struct schedule *plan, struct sweep *s)
     TRY(recall(drive));
     TRY(sweep_check_epoch(s));
     uint32_t doubts_raised = store->doubts_raised;
-    if (store->state.sweep.members != members_digest(fs->ring) || drive->sweep.wants_full) {
-        store->state.sweep = (struct sweep_state){members_digest(fs->ring), .clean = store->durable_stamp};
+    if (store->state.sweep.members != members_digest(fs->roster) || drive->sweep.wants_full) {
+        store->state.sweep = (struct sweep_state){members_digest(fs->roster), .clean = store->durable_stamp};
         plan->round.store = plan->catch_up.store = 0;
     }
     drive->sweep.wants_full = false;
@@ -210,32 +210,32 @@ static void follow(struct schedule *plan)
     plan->follow_at = host_now() + FOLLOW_INTERVAL;
 }
 
-static bool all_is_verified(const struct ring *ring, const struct array *survey)
+static bool all_is_verified(const struct roster *roster, const struct array *survey)
 {
-    for (uint32_t i = 0; i < ring->current.count; i++) {
-        const struct report *report = &survey_of_member(survey, &ring->current.at[i])->report;
-        if (report->store != ring->current.at[i].store || report->swept_epoch != ring->epoch ||
+    for (uint32_t i = 0; i < roster->current.count; i++) {
+        const struct report *report = &survey_of_member(survey, &roster->current.at[i])->report;
+        if (report->store != roster->current.at[i].store || report->swept_epoch != roster->epoch ||
             report->row.incomplete || report->row.damaged)
             return false;
     }
-    return !ring_changing(ring);
+    return !roster_changing(roster);
 }
 
 static void consider_erasing(struct drive *drive)
 {
     struct fs *fs = drive->fs;
     struct array survey = {0};
-    if (drive->replica.awaits_erasing && survey_take(fs, &survey) == E_OK && all_is_verified(fs->ring, &survey))
-        drive->replica.erasable_epoch = fs->ring->epoch;
+    if (drive->replica.awaits_erasing && survey_take(fs, &survey) == E_OK && all_is_verified(fs->roster, &survey))
+        drive->replica.erasable_epoch = fs->roster->epoch;
     array_free(&survey);
 }
 
 /* A store that missed a deletion keeps the chunk until its next audit. */
 static void ask_for_audits(struct fs *fs)
 {
-    for (uint32_t i = 0; i < fs->ring->target.count; i++) {
-        uint32_t node = fs->ring->target.at[i].node;
-        if (node_set_has(&fs->rpc.missed_deletes, node) && !rpc_is_suspect(fs, &fs->ring->target.at[i]) &&
+    for (uint32_t i = 0; i < fs->roster->target.count; i++) {
+        uint32_t node = fs->roster->target.at[i].node;
+        if (node_set_has(&fs->rpc.missed_deletes, node) && !rpc_is_suspect(fs, &fs->roster->target.at[i]) &&
             sweep_on_node(fs, node, SWEEP_AUDIT) == E_OK)
             node_set_remove(&fs->rpc.missed_deletes, node);
     }
@@ -301,8 +301,8 @@ err_t sweep_on_node(struct fs *fs, uint32_t node, enum sweep_kind kind)
 
 err_t sweep_everywhere(struct fs *fs, enum fs_activity activity)
 {
-    if (fs_is_client(fs, fs->node)) /* its ring may be old */
-        TRY(ring_refresh(fs));
+    if (fs_is_client(fs, fs->node)) /* its roster may be old */
+        TRY(roster_refresh(fs));
     return sweep_broadcast(fs, activity == FS_SCRUB ? SWEEP_SCRUB : SWEEP_FULL);
 }
 

@@ -66,7 +66,7 @@ static inline void sweep_add_counts(struct sweep *sum, const struct sweep *more)
 }
 
 /* visit.c; the last three block. */
-struct sweep sweep_begin(struct drive *drive); /* `store` is 0 if the drive has no member of the ring */
+struct sweep sweep_begin(struct drive *drive); /* `store` is 0 if the drive has no member of the roster */
 /* This store as a mask of the object's replicas; 0 if it is none. */
 uint32_t sweep_own_replica(const struct sweep *s, uint64_t id);
 bool sweep_leads(const struct sweep *s, uint64_t id); /* it is the first of the replicas that stay */

@@ -14,7 +14,7 @@
 static uint32_t find_absent(const struct drive *drive, const struct array *survey, const struct members *members)
 {
     for (const struct member *member = members->at; member < members->at + members->count; member++) {
-        bool votes = survey_state(survey, drive->fs->ring, member) == FS_STORE_UP &&
+        bool votes = survey_state(survey, drive->fs->roster, member) == FS_STORE_UP &&
                      !(survey_of_member(survey, member)->report.flags & REPORT_IN_DOUBT);
         if (!votes && member->store != drive->replica.store->id)
             return member->node;
@@ -27,10 +27,10 @@ static bool others_are_up(struct drive *drive, uint32_t *awaited)
 {
     struct fs *fs = drive->fs;
     struct array survey = {0};
-    bool is_known = survey_take(fs, &survey) == E_OK && fs->ring;
-    uint32_t absent = is_known ? find_absent(drive, &survey, &fs->ring->current) : 0;
+    bool is_known = survey_take(fs, &survey) == E_OK && fs->roster;
+    uint32_t absent = is_known ? find_absent(drive, &survey, &fs->roster->current) : 0;
     if (is_known && !absent)
-        absent = find_absent(drive, &survey, &fs->ring->target);
+        absent = find_absent(drive, &survey, &fs->roster->target);
     array_free(&survey);
     if (absent && absent != *awaited) {
         host_log(fs, "the data partition keeps format 1 until the store of node %u is up", absent);

@@ -43,16 +43,16 @@ static const struct member *member_in(const struct drive *drive, const struct me
 struct sweep sweep_begin(struct drive *drive)
 {
     struct fs *fs = drive->fs;
-    const struct member *member = member_in(drive, &fs->ring->target);
+    const struct member *member = member_in(drive, &fs->roster->target);
     if (!member)
-        member = member_in(drive, &fs->ring->current);
+        member = member_in(drive, &fs->roster->current);
     const bool is_here = member && member->node == fs->node;
-    return (struct sweep){.fs = fs, .drive = drive, .store = is_here ? member->store : 0, .epoch = fs->ring->epoch};
+    return (struct sweep){.fs = fs, .drive = drive, .store = is_here ? member->store : 0, .epoch = fs->roster->epoch};
 }
 
 err_t sweep_check_epoch(const struct sweep *s)
 {
-    return s->fs->ring->epoch == s->epoch ? E_OK : E_STALE_FENCE;
+    return s->fs->roster->epoch == s->epoch ? E_OK : E_STALE_FENCE;
 }
 
 err_t sweep_ask(const struct sweep *s, enum rpc_op op, uint64_t object, struct slice body, struct buffer **reply)
@@ -63,7 +63,7 @@ err_t sweep_ask(const struct sweep *s, enum rpc_op op, uint64_t object, struct s
 
 uint32_t sweep_own_replica(const struct sweep *s, uint64_t id)
 {
-    struct placement placement = ring_place(s->fs->ring, id);
+    struct placement placement = roster_place(s->fs->roster, id);
     for (uint32_t i = 0; i < placement.count; i++)
         if (placement.replicas[i].store == s->store)
             return 1u << i;
@@ -72,7 +72,7 @@ uint32_t sweep_own_replica(const struct sweep *s, uint64_t id)
 
 bool sweep_leads(const struct sweep *s, uint64_t id)
 {
-    const struct paxos_config config = ring_place(s->fs->ring, id).config;
+    const struct paxos_config config = roster_place(s->fs->roster, id).config;
     const uint32_t staying = config.current & config.target, candidates = staying ? staying : config.current;
     return sweep_own_replica(s, id) == (candidates & -candidates);
 }
@@ -103,7 +103,7 @@ static void visit_register(struct sweep *s, uint64_t id)
     if (!sweep_own_replica(s, id)) {
         if (complete && sweep_ask(s, RPC_PURGE, id, SLICE_OF(any), NULL) != E_OK)
             s->incomplete++;
-    } else if (!ring_changing(s->fs->ring) && (s->collects_registers || !value->payload.bytes)) {
+    } else if (!roster_changing(s->fs->roster) && (s->collects_registers || !value->payload.bytes)) {
         collect_register(s->fs, value);
     }
     value_drop(value);
@@ -168,7 +168,7 @@ static void compare(struct sweep *s, enum table table, struct slice listed, stru
 {
     struct event answered = {0};
     EACH (const struct listed, object, listed) {
-        struct placement placement = ring_place(s->fs->ring, object->id);
+        struct placement placement = roster_place(s->fs->roster, object->id);
         struct compared item = {.id = object->id};
         if (table == TABLE_REGISTERS)
             item.accepted = object->head.acceptor.accepted;
@@ -210,12 +210,12 @@ static uint32_t take_answers(struct sweep *s, struct array *comparisons, const s
 void visit_differing(struct sweep *s, enum table table, struct slice listed)
 {
     struct array comparisons = {0}, differing = {0};
-    if (s->fs->ring->epoch == s->epoch)
+    if (s->fs->roster->epoch == s->epoch)
         compare(s, table, listed, &comparisons);
     EACH (const struct listed, object, listed) {
-        if (s->fs->ring->epoch != s->epoch)
+        if (s->fs->roster->epoch != s->epoch)
             break;
-        struct placement placement = ring_place(s->fs->ring, object->id);
+        struct placement placement = roster_place(s->fs->roster, object->id);
         uint32_t silent, same = take_answers(s, &comparisons, &placement, &silent);
         bool stays = placement.config.current == placement.config.target && sweep_own_replica(s, object->id);
         if (!stays || (same | silent) != placement.config.target || !paxos_is_quorum(placement.config, same))
@@ -261,9 +261,9 @@ static void mend_task(struct fs *fs)
     for (;; pause_for(SECOND / 4)) {
         while (!fs->mender.noted.bytes)
             host_wait(&fs->mender.damage, DEADLINE_NEVER);
-        for (size_t i = 0; fs->ring && i < fs->mender.noted.bytes / sizeof(struct noted); i++)
+        for (size_t i = 0; fs->roster && i < fs->mender.noted.bytes / sizeof(struct noted); i++)
             mend(fs, ((const struct noted *)fs->mender.noted.at)[i]);
-        if (fs->ring)
+        if (fs->roster)
             array_free(&fs->mender.noted);
     }
 }

@@ -1,6 +1,6 @@
 /* The asker's side. broadcast.h has the rules. */
 #include "quorum/broadcast.h"
-#include "mappings/loans.h"
+#include "mappings/kept_states.h"
 
 #define MERGERS_TRIED    2u
 #define FORWARD_PATIENCE (2 * RELAY_PATIENCE)
@@ -10,12 +10,12 @@ _Static_assert(sizeof(struct relayed_question) + CHUNK_BYTES <= BODY_BYTES_MAX, 
 
 size_t broadcast_item_bytes(enum rpc_op op)
 {
-    return op == RPC_RECALL_LOANS ? sizeof(struct loan_recall) : sizeof(struct packed_id);
+    return op == RPC_RECALL_KEPT_STATES ? sizeof(struct kept_state_recall) : sizeof(struct packed_id);
 }
 
 bool broadcast_is_mergeable(const struct rpc_header *question)
 {
-    return question->op == RPC_RECALL_LOANS || (question->op == RPC_IS_OPEN && question->epoch == QUERY_OPEN);
+    return question->op == RPC_RECALL_KEPT_STATES || (question->op == RPC_IS_OPEN && question->epoch == QUERY_OPEN);
 }
 
 struct broadcast broadcast_begin(struct fs *fs, struct rpc_header header, struct slice items, struct node_set nodes)
@@ -101,11 +101,11 @@ void broadcast_through_forwarders(struct broadcast *b)
         (void)end_relayed(b, &calls[i], deadline);
 }
 
-/* The ring's last members, since the first ones usually lead the cluster and the ring. 0 if there is none. */
+/* The roster's last members, since the first ones usually lead the cluster and the roster. 0 if there is none. */
 static uint32_t choose_merger(const struct fs *fs, const struct node_set *candidates)
 {
-    for (uint32_t i = fs->ring ? fs->ring->current.count : 0; i > 0; i--) {
-        const uint32_t node = fs->ring->current.at[i - 1].node;
+    for (uint32_t i = fs->roster ? fs->roster->current.count : 0; i > 0; i--) {
+        const uint32_t node = fs->roster->current.at[i - 1].node;
         if (node_set_has(candidates, node) && !node_set_has(&fs->rpc.suspects, node))
             return node;
     }

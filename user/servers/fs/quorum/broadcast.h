@@ -1,8 +1,8 @@
-/* Asks every server that is up: which inodes are open, which states are lent, or to give up its permits.
+/* Asks every server that is up: which inodes are open, which states are kept, or to give up its permits.
  *
  * A question has *items*, and an answer repeats those that apply, in their order. In a small cluster the asker calls
- * each server. In a large one, the *merger*, which is a server of the ring, joins the questions that precede deletions
- * into *rounds*. A *forwarder* passes a question to a group of servers, and joins their answers (relay.c).
+ * each server. In a large one, the *merger*, which is a server of the roster, joins the questions that precede
+ * deletions into *rounds*. A *forwarder* passes a question to a group of servers, and joins their answers (relay.c).
  *
  * 1. A round has only the questions that arrived before it began. So each server answers after the unlink or the commit
  *    that a question covers. No answer is kept for a later question.

@@ -4,8 +4,8 @@
 void fanout_begin(struct fanout *f, struct fs *fs, enum rpc_op op, uint64_t object, struct buffer *body)
 {
     *f = (struct fanout){.fs = fs,
-                         .placement = ring_place(fs->ring, object),
-                         .header = {.op = (uint8_t)op, .epoch = fs->ring->epoch, .object = object},
+                         .placement = roster_place(fs->roster, object),
+                         .header = {.op = (uint8_t)op, .epoch = fs->roster->epoch, .object = object},
                          .body = body,
                          .started = host_now()};
 }

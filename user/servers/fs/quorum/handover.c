@@ -55,7 +55,7 @@ err_t handover_request(struct fs *fs, const struct value *value, bool is_shared)
     const uint32_t writer = value_writer(value);
     if (is_overtaken_here(fs, value))
         return E_CONFLICT;
-    if (value->history.count < (is_shared ? 1 : 2) || value->ballot.epoch != fs->ring->epoch)
+    if (value->history.count < (is_shared ? 1 : 2) || value->ballot.epoch != fs->roster->epoch)
         return E_OK;
     if (writer == fs->node)
         return is_turn_of_another(value, fs->node) ? E_BUSY : E_OK;

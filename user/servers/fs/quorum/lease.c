@@ -2,7 +2,7 @@
  *
  * The server holds a cluster lock that stands for the node's *lease*. To *confirm* the lease is to learn, by a
  * linearizable read, that this grant of the lock is still the newest. The *generation* is a local number for one
- * unbroken period of the lease. An *epoch* is a version of the ring, and a store that has saved one rejects requests
+ * unbroken period of the lease. An *epoch* is a version of the roster, and a store that has saved one rejects requests
  * of earlier ones. A *successor* is a node that takes over the work.
  *
  * 1. A program's change is proposed only in an epoch in which the lease was confirmed. A confirmation counts for the
@@ -43,11 +43,11 @@ void lease_end_if_unavailable(struct fs *fs)
 /* A grant continues the generation of an unavailable lease only if no epoch has begun unnoticed. */
 static err_t request_lock(struct fs *fs, struct grant *grant)
 {
-    const uint32_t epoch = fs->ring->epoch;
+    const uint32_t epoch = fs->roster->epoch;
     const err_t err = host_lock(fs, lease_name(fs), false, host_now() + PATIENCE, grant);
-    if (fs->lease.unavailable && err != E_FULL && (err || ring_refresh(fs) != E_OK))
+    if (fs->lease.unavailable && err != E_FULL && (err || roster_refresh(fs) != E_OK))
         lease_end_if_unavailable(fs);
-    fs->lease.unavailable = err == E_FULL && epoch == fs->ring->epoch;
+    fs->lease.unavailable = err == E_FULL && epoch == fs->roster->epoch;
     host_wake(&fs->lease.changed);
     return err;
 }
@@ -79,7 +79,7 @@ void lease_task(struct fs *fs)
 
 bool lease_is_confirmed(const struct fs *fs, uint32_t generation)
 {
-    return generation == fs->lease.generation && (fs->lease.unavailable || fs->lease.epoch == fs->ring->epoch);
+    return generation == fs->lease.generation && (fs->lease.unavailable || fs->lease.epoch == fs->roster->epoch);
 }
 
 err_t lease_confirm(struct fs *fs, uint32_t generation, uint64_t deadline)
@@ -87,9 +87,9 @@ err_t lease_confirm(struct fs *fs, uint32_t generation, uint64_t deadline)
     struct retry retry = {.deadline = deadline};
     while (generation == fs->lease.generation && retry_again(&retry)) {
         uint64_t held = fs->lease.grant.fence, newest;
-        uint32_t epoch = fs->ring->epoch;
+        uint32_t epoch = fs->roster->epoch;
         if (fs->lease.unavailable) {
-            if (ring_refresh(fs) == E_OK && lease_is_confirmed(fs, generation))
+            if (roster_refresh(fs) == E_OK && lease_is_confirmed(fs, generation))
                 return E_OK;
         } else if (!held) {
             host_wait(&fs->lease.changed, deadline);
@@ -108,15 +108,15 @@ err_t lease_confirm(struct fs *fs, uint32_t generation, uint64_t deadline)
 /* Any epoch that is committed after the first refresh will do. */
 err_t lease_fence_others(struct fs *fs)
 {
-    err_t err = ring_refresh(fs);
+    err_t err = roster_refresh(fs);
     if (err)
         return err == E_NOT_FOUND ? E_OK : E_IO;
     struct retry retry = retry_for(PATIENCE);
-    struct ring *next = memcpy(allocate(sizeof *next), fs->ring, sizeof *next);
+    struct roster *next = memcpy(allocate(sizeof *next), fs->roster, sizeof *next);
     next->epoch++;
-    while (fs->ring->epoch < next->epoch && retry_again(&retry))
-        ring_publish(fs, next);
-    err = fs->ring->epoch < next->epoch ? E_IO : E_OK;
+    while (fs->roster->epoch < next->epoch && retry_again(&retry))
+        roster_publish(fs, next);
+    err = fs->roster->epoch < next->epoch ? E_IO : E_OK;
     release(next);
     return err;
 }

@@ -38,7 +38,7 @@ bool queues_await_front(struct fs *fs, struct queue_place *place, uint64_t id)
     queues_leave(fs, place);
     if (ids_contain(array_slice(&fs->queues.fronts), id))
         return false;
-    const struct placement placement = ring_place(fs->ring, id);
+    const struct placement placement = roster_place(fs->roster, id);
     const uint64_t deadline = host_now() + QUEUE_PATIENCE;
     for (uint32_t i = 0; i < placement.count && !place->keeper && host_now() < deadline;) {
         const uint32_t keeper = placement.replicas[i].node;

@@ -53,9 +53,9 @@ struct lease_moment leases_now(struct fs *fs)
     return (struct lease_moment){fs_token(fs), host_clocks(fs)};
 }
 
-static bool is_of_ring(const struct grantor *grantor, const struct ring *ring)
+static bool is_of_roster(const struct grantor *grantor, const struct roster *roster)
 {
-    return grantor->epoch == ring->epoch && grantor->volume == ring->volume;
+    return grantor->epoch == roster->epoch && grantor->volume == roster->volume;
 }
 
 static bool is_in_term(struct host_clocks start, struct host_clocks now)
@@ -69,7 +69,7 @@ bool leases_cover(struct fs *fs, const struct value *value, struct lease_moment 
 {
     for (uint32_t i = 0; i < value->lease.count; i++) {
         const struct grantor *grantor = grantor_of(fs, value->lease.grantors[i]);
-        if (value->lease.taken < grantor->dropped || !is_of_ring(grantor, fs->ring))
+        if (value->lease.taken < grantor->dropped || !is_of_roster(grantor, fs->roster))
             return false;
         if (!is_in_term(grantor->renewed.clocks, now.clocks))
             return false;
@@ -81,8 +81,9 @@ static bool renew(struct fs *fs, struct grantor *grantor, uint64_t serial, struc
 {
     if (!serial || asked.token < grantor->recalled)
         return false;
-    if (serial != grantor->serial || !is_of_ring(grantor, fs->ring))
-        *grantor = (struct grantor){serial, fs->ring->volume, fs->ring->epoch, fs_token(fs), grantor->recalled, asked};
+    if (serial != grantor->serial || !is_of_roster(grantor, fs->roster))
+        *grantor =
+            (struct grantor){serial, fs->roster->volume, fs->roster->epoch, fs_token(fs), grantor->recalled, asked};
     else if (asked.token > grantor->renewed.token)
         grantor->renewed = asked;
     return true;
@@ -94,7 +95,7 @@ void leases_take(const struct fanout *read, uint32_t agreeing, struct lease_mome
     struct fs *fs = read->fs;
     struct value_lease lease = {0};
     uint32_t granted = 0;
-    if (read->header.epoch != fs->ring->epoch || !value->stored.bytes)
+    if (read->header.epoch != fs->roster->epoch || !value->stored.bytes)
         return;
     for (uint32_t i = 0; i < read->placement.count; i++) {
         const uint16_t node = read->placement.replicas[i].node;

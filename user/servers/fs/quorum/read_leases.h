@@ -53,4 +53,4 @@ uint64_t grantor_grant(struct drive *drive, const struct envelope *read);
 uint64_t grantor_make_way(struct drive *drive, const struct envelope *request);
 void grantor_serve_release(struct fs *fs, const struct envelope *release);
 void grantor_recall_all(struct fs *fs);
-bool grantor_has_older_leases(const struct drive *drive); /* than the ring's epoch */
+bool grantor_has_older_leases(const struct drive *drive); /* than the roster's epoch */

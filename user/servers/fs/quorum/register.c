@@ -124,7 +124,7 @@ static struct slice value_in_reply(const struct fanout *f, uint32_t replica)
 struct paxos_ballot register_new_ballot(struct fs *fs)
 {
     fs->registers.round = (fs->registers.round / OVERTAKE_ROUNDS + 2) * OVERTAKE_ROUNDS;
-    return (struct paxos_ballot){fs->ring->epoch, fs->registers.round, fs->incarnation};
+    return (struct paxos_ballot){fs->roster->epoch, fs->registers.round, fs->incarnation};
 }
 
 static void begin_phase(struct proposal *p, enum phase phase, enum rpc_op op, struct paxos_ballot ballot,
@@ -148,20 +148,20 @@ static void end_phase(struct proposal *p)
 
 static bool misses_epoch(const struct fs *fs, struct terms terms)
 {
-    return terms.joint_epoch && terms.joint_epoch != fs->ring->epoch;
+    return terms.joint_epoch && terms.joint_epoch != fs->roster->epoch;
 }
 
 static bool misses_cut(const struct proposal *p)
 {
-    const struct ring *ring = p->fs->ring;
+    const struct roster *roster = p->fs->roster;
     if (misses_epoch(p->fs, p->terms))
         return true;
-    return p->versioning.is_bound && (ring->snapshots.pending || ring_cut(ring) != p->versioning.cut);
+    return p->versioning.is_bound && (roster->snapshots.pending || roster_cut(roster) != p->versioning.cut);
 }
 
 static err_t begin_accept(struct proposal *p, struct paxos_ballot ballot, struct slice encoded)
 {
-    if (ballot.epoch != p->fs->ring->epoch)
+    if (ballot.epoch != p->fs->roster->epoch)
         return E_AGAIN;
     bool own = p->decision == PAXOS_PROPOSE;
     if (own && p->terms.lease && !lease_is_confirmed(p->fs, p->terms.lease))
@@ -428,7 +428,7 @@ static err_t prepare_for_snapshots(struct fs *fs, const struct swap *swap)
 {
     if (swap->expected && swap->expected->snapshot)
         return E_READ_ONLY;
-    if (!fs->ring->snapshots.epochs || (!versions_sees(swap) && !swap->terms.has_cut))
+    if (!fs->roster->snapshots.epochs || (!versions_sees(swap) && !swap->terms.has_cut))
         return E_OK;
     TRY(fs_reserve_ids(fs));
     return snapshots_await_cut(fs);
@@ -476,7 +476,7 @@ void register_swap_many(struct fs *fs, struct swap *swaps, size_t count)
     for (size_t i = 0; i < count; i++) {
         batch[i].err = err;
         batch[i].follows = i > 0;
-        if (!err && swaps[i].terms.has_cut && swaps[i].terms.cut != ring_cut(fs->ring))
+        if (!err && swaps[i].terms.has_cut && swaps[i].terms.cut != roster_cut(fs->roster))
             batch[i].err = E_CONFLICT;
         if (!err && misses_epoch(fs, swaps[i].terms))
             batch[i].err = E_CONFLICT;
@@ -599,7 +599,7 @@ static err_t await_others_paxos(const struct fanout *first, struct value *known,
 static err_t finish_read(struct fanout *f, struct value *known, struct value **value)
 {
     err_t err = await_agreement(f, known, value);
-    if (err == E_AGAIN && f->header.epoch != f->fs->ring->epoch && fs_is_crowded(f->fs))
+    if (err == E_AGAIN && f->header.epoch != f->fs->roster->epoch && fs_is_crowded(f->fs))
         return register_read(f->fs, f->header.object, value); /* all clients may meet the new epoch at once */
     if (err == E_AGAIN && fs_is_crowded(f->fs))
         err = await_others_paxos(f, known, value);
@@ -696,7 +696,7 @@ uint32_t register_find_copies(struct fs *fs, uint64_t id, struct fanout *f)
 err_t register_read_final(struct fs *fs, uint64_t id, uint32_t epoch, struct value **value)
 {
     struct fanout f;
-    ASSERT(fs->ring->epoch >= epoch);
+    ASSERT(fs->roster->epoch >= epoch);
     begin_survey(fs, id, &f);
     (void)fanout_wait_quorum(&f);
     fanout_wait_responsive(&f, host_now() + HEDGE_DELAY);
@@ -790,10 +790,10 @@ static void purge_if_deleted(struct fanout *f)
     struct fs *fs = f->fs;
     struct value *value = NULL;
     uint32_t newest = finish_survey(f);
-    bool unanimous = newest == fanout_all(f) && f->header.epoch == fs->ring->epoch && !ring_changing(fs->ring) &&
+    bool unanimous = newest == fanout_all(f) && f->header.epoch == fs->roster->epoch && !roster_changing(fs->roster) &&
                      take_agreed(f, NULL, &value) == E_OK;
     fanout_end(f);
-    if (unanimous && !value->payload.bytes && !versions_are_kept(fs->ring, value)) {
+    if (unanimous && !value->payload.bytes && !versions_are_kept(fs->roster, value)) {
         fanout_begin(f, fs, RPC_PURGE, value->id, buffer_join(SLICE_OF(value->ballot), NO_BYTES));
         fanout_send(f, fanout_all(f));
         fanout_end(f);

@@ -37,7 +37,7 @@ struct terms {
     bool growth;    /* it fails with E_FULL when only the space reserved for deleting is left */
     uint32_t lease; /* not 0: it fails with E_IO once the lease of this generation has ended */
     bool is_unseen; /* it changes nothing that a snapshot shows */
-    bool has_cut;   /* it fails with E_CONFLICT unless `cut` is still the ring's */
+    bool has_cut;   /* it fails with E_CONFLICT unless `cut` is still the roster's */
     uint32_t cut;
     uint32_t joint_epoch; /* not 0: it has other nodes' changes, and fails with E_CONFLICT in any other epoch */
 };

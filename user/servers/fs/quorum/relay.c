@@ -105,7 +105,7 @@ static bool is_valid(const struct envelope *request)
         return false;
     if (request->header.op == RPC_MERGE)
         return broadcast_is_mergeable(&header);
-    return header.op == RPC_IS_OPEN || header.op == RPC_RECALL_LOANS || header.op == RPC_RECALL_PERMITS;
+    return header.op == RPC_IS_OPEN || header.op == RPC_RECALL_KEPT_STATES || header.op == RPC_RECALL_PERMITS;
 }
 
 void relay_serve(struct fs *fs, struct envelope *request)

@@ -2,7 +2,7 @@
 #include "files/joint/joint.h"
 #include "files/uses.h"
 #include "heal/heal.h"
-#include "mappings/loans.h"
+#include "mappings/kept_states.h"
 #include "quorum/broadcast.h"
 #include "quorum/handover.h"
 #include "quorum/queues.h"
@@ -106,14 +106,14 @@ void rpc_set_suspect(struct fs *fs, uint64_t store, bool is_suspect)
     ids_set(&fs->rpc.suspect_stores, store, is_suspect);
 }
 
-/* Whichever side has the older ring gets the newer one. */
-static void exchange_rings(struct fs *fs, const struct envelope *reply)
+/* Whichever side has the older roster gets the newer one. */
+static void exchange_rosters(struct fs *fs, const struct envelope *reply)
 {
-    ring_learn(fs, buffer_slice(reply->body), false);
-    if (fs->ring && fs->ring->epoch == reply->header.epoch) {
-        struct buffer *ring = ring_encode(fs->ring);
-        rpc_notify(fs, reply->node, (struct rpc_header){.op = RPC_RING}, ring);
-        buffer_drop(ring);
+    roster_learn(fs, buffer_slice(reply->body), false);
+    if (fs->roster && fs->roster->epoch == reply->header.epoch) {
+        struct buffer *roster = roster_encode(fs->roster);
+        rpc_notify(fs, reply->node, (struct rpc_header){.op = RPC_ROSTER}, roster);
+        buffer_drop(roster);
     }
 }
 
@@ -121,7 +121,7 @@ static void receive_reply(struct fs *fs, struct envelope *reply)
 {
     err_t err = reply->header.version == PROTOCOL_VERSION ? reply->header.err : E_NOT_SUPPORTED;
     if (err == E_STALE_FENCE)
-        exchange_rings(fs, reply);
+        exchange_rosters(fs, reply);
     if (reply->header.store) {
         node_set_remove(&fs->rpc.suspects, reply->node);
         rpc_set_suspect(fs, reply->header.store, err == E_IO);
@@ -139,8 +139,8 @@ static void serve_node_request(struct fs *fs, struct envelope *request)
         err = E_NOT_SUPPORTED;
     } else if (request->header.op == RPC_IS_OPEN) {
         reply = uses_answer(fs, &request->header, buffer_slice(request->body));
-    } else if (request->header.op == RPC_RECALL_LOANS) {
-        reply = loans_answer(fs, buffer_slice(request->body));
+    } else if (request->header.op == RPC_RECALL_KEPT_STATES) {
+        reply = kept_states_answer(fs, buffer_slice(request->body));
     } else if (request->header.op == RPC_SWEEP && request->header.object == FS_IDLE) {
         manager_hear(fs, request->node);
     } else if (request->header.op == RPC_SWEEP) {
@@ -161,8 +161,8 @@ static void serve_node_request(struct fs *fs, struct envelope *request)
 void rpc_receive(struct fs *fs, struct envelope *envelope)
 {
     fs_peer(fs, envelope->node)->silent_since = 0;
-    if (envelope->header.op == RPC_REPORT || envelope->header.op == RPC_RING || envelope->header.op == RPC_SWEEP)
-        ring_learn(fs, buffer_slice(envelope->body), !fs->ring);
+    if (envelope->header.op == RPC_REPORT || envelope->header.op == RPC_ROSTER || envelope->header.op == RPC_SWEEP)
+        roster_learn(fs, buffer_slice(envelope->body), !fs->roster);
     if (envelope->header.op == RPC_REPLY)
         receive_reply(fs, envelope);
     else if (envelope->header.version != PROTOCOL_VERSION || envelope->header.op < RPC_REPORT ||

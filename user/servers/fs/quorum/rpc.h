@@ -2,10 +2,10 @@
  * functions with `wait` in their names block.
  *   - A request is sent once. After a time-out or E_UNREACHABLE it may still have been served.
  *   - A reply is matched by the call's id. One that comes after rpc_cancel or rpc_end is dropped.
- *   - A replica that rejects an epoch exchanges rings with the caller, so both end up with the newer one. */
+ *   - A replica that rejects an epoch exchanges rosters with the caller, so both end up with the newer one. */
 #pragma once
 
-#include "quorum/ring.h"
+#include "quorum/roster.h"
 
 #define RPC_PATIENCE (5 * SECOND)
 #define HEDGE_DELAY  (300 * MILLISECOND) /* after which a read asks another replica */

@@ -160,7 +160,7 @@ static void join_task(void *unused)
     if (spilling_add_task() != E_OK)
         os_panic("fs: cannot start the task for scratch files");
     watched_resume(true);
-    while (!the_fs.ring && ring_refresh(&the_fs) != E_NOT_FOUND)
+    while (!the_fs.roster && roster_refresh(&the_fs) != E_NOT_FOUND)
         pause_for(2 * SECOND);
 }
 

@@ -1,4 +1,4 @@
-/* The ring lists the snapshots, so a server knows all of them up to its epoch. Taking one costs two epochs:
+/* The roster lists the snapshots, so a server knows all of them up to its epoch. Taking one costs two epochs:
  *
  * 1. An epoch names itself as `pending`. A server proposes no change that a snapshot would show while one is pending.
  * 2. A member of every majority saves that epoch, so no change of an earlier one can gain a quorum any more.
@@ -16,22 +16,22 @@
 #define RANGES_SPARE (1u << 18) /* for the incremental backups that follow a restored one */
 
 /* E_AGAIN: `next` is to be published. Anything else is the result. */
-typedef err_t ring_edit(struct ring *next, void *context);
+typedef err_t roster_edit(struct roster *next, void *context);
 
 /* After a publication with an unknown outcome, the edit must recognize its own work. */
-static err_t edit_ring(struct fs *fs, ring_edit *edit, void *context)
+static err_t edit_roster(struct fs *fs, roster_edit *edit, void *context)
 {
-    struct ring *next = allocate(sizeof *next);
+    struct roster *next = allocate(sizeof *next);
     err_t err = E_AGAIN;
     for (struct retry retry = retry_for(PATIENCE); err == E_AGAIN && retry_again(&retry);) {
-        if (ring_refresh(fs) != E_OK)
+        if (roster_refresh(fs) != E_OK)
             continue;
-        *next = *fs->ring;
+        *next = *fs->roster;
         next->epoch++;
         next->snapshots.epochs++;
         err = edit(next, context);
         if (err == E_AGAIN) {
-            err = ring_publish(fs, next);
+            err = roster_publish(fs, next);
             if (err && err != E_FULL)
                 err = E_AGAIN;
         }
@@ -40,7 +40,7 @@ static err_t edit_ring(struct fs *fs, ring_edit *edit, void *context)
     return err == E_AGAIN ? E_IO : err;
 }
 
-static err_t call_off(struct ring *next, void *epoch)
+static err_t call_off(struct roster *next, void *epoch)
 {
     if (next->snapshots.pending != *(const uint32_t *)epoch)
         return E_OK;
@@ -50,23 +50,23 @@ static err_t call_off(struct ring *next, void *epoch)
 
 err_t snapshots_await_cut(struct fs *fs)
 {
-    for (uint32_t pending = fs->ring->snapshots.pending; pending; pending = fs->ring->snapshots.pending) {
+    for (uint32_t pending = fs->roster->snapshots.pending; pending; pending = fs->roster->snapshots.pending) {
         const uint64_t deadline = host_now() + CUT_PATIENCE;
-        while (fs->ring->snapshots.pending == pending && host_now() < deadline) {
+        while (fs->roster->snapshots.pending == pending && host_now() < deadline) {
             host_wait(&fs->snapshots.changed, host_now() + CUT_POLL);
-            if (fs->ring->snapshots.pending == pending)
-                (void)ring_refresh(fs);
+            if (fs->roster->snapshots.pending == pending)
+                (void)roster_refresh(fs);
         }
-        if (fs->ring->snapshots.pending == pending && edit_ring(fs, call_off, &pending) != E_OK)
+        if (fs->roster->snapshots.pending == pending && edit_roster(fs, call_off, &pending) != E_OK)
             return E_IO;
     }
     return E_OK;
 }
 
-static err_t begin(struct ring *next, void *context)
+static err_t begin(struct roster *next, void *context)
 {
     struct fs_snapshot *snapshot = context;
-    if (ring_snapshot_named(next, snapshot->name))
+    if (roster_snapshot_named(next, snapshot->name))
         return E_EXISTS;
     if (next->snapshots.count == FS_SNAPSHOTS_MAX)
         return E_RANGE;
@@ -77,12 +77,12 @@ static err_t begin(struct ring *next, void *context)
     return E_AGAIN;
 }
 
-static err_t finish(struct ring *next, void *context)
+static err_t finish(struct roster *next, void *context)
 {
     const struct fs_snapshot *snapshot = context;
     if (next->snapshots.pending != snapshot->epoch)
-        return ring_snapshot(next, snapshot->epoch) ? E_OK : E_CONFLICT;
-    ASSERT(next->snapshots.count < FS_SNAPSHOTS_MAX && ring_cut(next) < snapshot->epoch);
+        return roster_snapshot(next, snapshot->epoch) ? E_OK : E_CONFLICT;
+    ASSERT(next->snapshots.count < FS_SNAPSHOTS_MAX && roster_cut(next) < snapshot->epoch);
     next->snapshots.pending = 0;
     next->snapshots.at[next->snapshots.count++] = *snapshot;
     return E_AGAIN;
@@ -93,7 +93,7 @@ static bool has_saved(const struct call *call, const struct member *member, uint
     struct report report;
     if (call->err || !slice_get(buffer_slice(call->reply), &report, sizeof report) || report.store != member->store)
         return false;
-    struct ring *saved = ring_decode(slice_from(buffer_slice(call->reply), sizeof report));
+    struct roster *saved = roster_decode(slice_from(buffer_slice(call->reply), sizeof report));
     const bool is_current = saved && saved->epoch >= epoch;
     release(saved);
     return is_current;
@@ -102,15 +102,15 @@ static bool has_saved(const struct call *call, const struct member *member, uint
 /* Step 2. It does not wait for a silent store that it can do without. */
 static bool close_earlier_epochs(struct fs *fs, uint32_t epoch)
 {
-    struct members *members = memcpy(allocate(sizeof *members), &fs->ring->current, sizeof *members);
+    struct members *members = memcpy(allocate(sizeof *members), &fs->roster->current, sizeof *members);
     struct call *calls = allocate(members->count * sizeof *calls);
-    struct buffer *ring = ring_encode(fs->ring);
+    struct buffer *roster = roster_encode(fs->roster);
     struct event answered = {0};
     bool is_open[FS_MEMBERS_MAX] = {0}, waits = true;
     for (uint32_t i = 0; i < members->count; i++) {
         is_open[i] = !members->at[i].abandoned;
         rpc_start(fs, &calls[i], &answered, members->at[i].node,
-                  (struct rpc_header){.op = RPC_REPORT, .store = members->at[i].store}, ring);
+                  (struct rpc_header){.op = RPC_REPORT, .store = members->at[i].store}, roster);
     }
     const uint64_t deadline = host_now() + CUT_PATIENCE;
     while (waits && members_have_majority(members, is_open) && host_now() < deadline) {
@@ -124,7 +124,7 @@ static bool close_earlier_epochs(struct fs *fs, uint32_t epoch)
     const bool is_closed = !members_have_majority(members, is_open);
     for (uint32_t i = 0; i < members->count; i++)
         rpc_end(fs, &calls[i]);
-    buffer_drop(ring);
+    buffer_drop(roster);
     release(calls);
     release(members);
     return is_closed;
@@ -134,12 +134,12 @@ static bool close_earlier_epochs(struct fs *fs, uint32_t epoch)
 static err_t try_create(struct fs *fs, struct fs_snapshot *snapshot)
 {
     TRY(snapshots_await_cut(fs));
-    TRY(edit_ring(fs, begin, snapshot));
+    TRY(edit_roster(fs, begin, snapshot));
     err_t err = E_IO;
     if (close_earlier_epochs(fs, snapshot->epoch))
-        err = edit_ring(fs, finish, snapshot);
+        err = edit_roster(fs, finish, snapshot);
     if (err)
-        (void)edit_ring(fs, call_off, &snapshot->epoch);
+        (void)edit_roster(fs, call_off, &snapshot->epoch);
     return err;
 }
 
@@ -174,14 +174,14 @@ err_t snapshot_create(struct fs *fs, const char *name, enum fs_snapshot_kind kin
     return err == E_CONFLICT ? E_IO : err;
 }
 
-static err_t make_manual(struct ring *next, void *context)
+static err_t make_manual(struct roster *next, void *context)
 {
-    const struct fs_snapshot *wanted = context, *named = ring_snapshot_named(next, wanted->name);
+    const struct fs_snapshot *wanted = context, *named = roster_snapshot_named(next, wanted->name);
     if (named && named->epoch != wanted->epoch)
         return E_EXISTS;
     if (!wanted->epoch || (named && named->kind == FS_SNAPSHOT_MANUAL))
         return E_OK;
-    const struct fs_snapshot *found = ring_snapshot(next, wanted->epoch);
+    const struct fs_snapshot *found = roster_snapshot(next, wanted->epoch);
     if (!found)
         return E_NO_ENTRY;
     struct fs_snapshot *kept = &next->snapshots.at[found - next->snapshots.at];
@@ -198,13 +198,13 @@ err_t snapshot_keep(struct fs *fs, uint32_t epoch, const char *name)
         return E_INVALID;
     memcpy(wanted.name, name, strlen(name) + 1);
     TRY(volume_open(fs));
-    return edit_ring(fs, make_manual, &wanted);
+    return edit_roster(fs, make_manual, &wanted);
 }
 
-static err_t drop(struct ring *next, void *epoch)
+static err_t drop(struct roster *next, void *epoch)
 {
     struct snapshots *all = &next->snapshots;
-    const struct fs_snapshot *found = ring_snapshot(next, *(const uint32_t *)epoch);
+    const struct fs_snapshot *found = roster_snapshot(next, *(const uint32_t *)epoch);
     if (!found)
         return E_OK;
     const size_t index = (size_t)(found - all->at);
@@ -214,10 +214,10 @@ static err_t drop(struct ring *next, void *epoch)
 
 err_t snapshot_remove(struct fs *fs, uint32_t epoch)
 {
-    return edit_ring(fs, drop, &epoch);
+    return edit_roster(fs, drop, &epoch);
 }
 
-static err_t set_counts(struct ring *next, void *context)
+static err_t set_counts(struct roster *next, void *context)
 {
     const uint32_t *counts = context;
     if (next->snapshots.hourly == counts[0] && next->snapshots.daily == counts[1])
@@ -232,10 +232,10 @@ err_t snapshots_set_schedule(struct fs *fs, uint32_t hourly, uint32_t daily)
     if ((uint64_t)hourly + daily > FS_SCHEDULED_MAX)
         return E_RANGE;
     TRY(hourly || daily ? require_support(fs) : volume_open(fs));
-    return edit_ring(fs, set_counts, (uint32_t[]){hourly, daily});
+    return edit_roster(fs, set_counts, (uint32_t[]){hourly, daily});
 }
 
-static err_t raise_first_range(struct ring *next, void *context)
+static err_t raise_first_range(struct roster *next, void *context)
 {
     const uint32_t *last_range = context;
     if (next->snapshots.first_range > *last_range)
@@ -249,7 +249,7 @@ err_t snapshots_reserve_ranges(struct fs *fs, uint32_t last_range)
 {
     struct array survey = {0};
     TRY(last_range < RANGES_MAX ? require_support(fs) : E_RANGE);
-    TRY(edit_ring(fs, raise_first_range, &last_range));
+    TRY(edit_roster(fs, raise_first_range, &last_range));
     const err_t err = survey_take_all(fs, &survey, NULL);
     array_free(&survey);
     return err;

@@ -29,11 +29,11 @@ uint64_t value_register(const struct value *value)
 }
 
 /* Each entry names the root, and has its snapshot in place of a link. */
-static struct value *make_catalog(const struct ring *ring)
+static struct value *make_catalog(const struct roster *roster)
 {
     struct inode inode = inode_new(FILE_DIRECTORY, 0555);
     struct array entries = {0};
-    for (const struct fs_snapshot *s = ring->snapshots.at; s < ring->snapshots.at + ring->snapshots.count; s++) {
+    for (const struct fs_snapshot *s = roster->snapshots.at; s < roster->snapshots.at + roster->snapshots.count; s++) {
         const struct slice name = {s->name, strlen(s->name)};
         const struct entry head = {directory_hash(ROOT_INODE, name), ROOT_INODE, s->epoch, FILE_DIRECTORY,
                                    (uint8_t)name.bytes};
@@ -90,11 +90,11 @@ err_t frozen_read(struct fs *fs, uint32_t snapshot, uint64_t id, struct value **
     err_t err = E_OK;
     if (!found || found->snapshot != snapshot) {
         value_drop(found);
-        found = snapshot == CATALOG ? make_catalog(fs->ring) : NULL;
+        found = snapshot == CATALOG ? make_catalog(fs->roster) : NULL;
     }
-    if (!found && ring_snapshot(fs->ring, snapshot))
+    if (!found && roster_snapshot(fs->roster, snapshot))
         err = read_as_of(fs, snapshot, id, &found);
-    if (snapshot != CATALOG && !ring_snapshot(fs->ring, snapshot))
+    if (snapshot != CATALOG && !roster_snapshot(fs->roster, snapshot))
         err = E_NO_ENTRY;
     if (err) {
         value_drop(found);
@@ -110,11 +110,11 @@ err_t frozen_read(struct fs *fs, uint32_t snapshot, uint64_t id, struct value **
 }
 
 /* The oldest snapshot above `after`, or 0. */
-static uint32_t next_snapshot(const struct ring *ring, uint32_t after)
+static uint32_t next_snapshot(const struct roster *roster, uint32_t after)
 {
-    for (uint32_t i = 0; i < ring->snapshots.count; i++)
-        if (ring->snapshots.at[i].epoch > after)
-            return ring->snapshots.at[i].epoch;
+    for (uint32_t i = 0; i < roster->snapshots.count; i++)
+        if (roster->snapshots.at[i].epoch > after)
+            return roster->snapshots.at[i].epoch;
     return 0;
 }
 
@@ -125,7 +125,7 @@ err_t frozen_read_alias(struct fs *fs, uint64_t alias, struct value **value)
         return frozen_read(fs, file->inode.value->snapshot, value_register(file->inode.value), value);
     if (alias == alias_of(CATALOG, ROOT_INODE))
         return frozen_read(fs, CATALOG, ROOT_INODE, value);
-    for (uint32_t snapshot = next_snapshot(fs->ring, 0); snapshot; snapshot = next_snapshot(fs->ring, snapshot)) {
+    for (uint32_t snapshot = next_snapshot(fs->roster, 0); snapshot; snapshot = next_snapshot(fs->roster, snapshot)) {
         const uint64_t id = id_of(snapshot, alias);
         const err_t err = frozen_read(fs, snapshot, id, value);
         if (err == E_NO_ENTRY)

@@ -25,7 +25,7 @@ static err_t add_version(struct fs *fs, const struct version *version, struct ar
     struct value *value;
     const err_t err = version_read(fs, version->chunk, &value);
     if (err)
-        return version_keeper(fs->ring, *version) ? err : E_IO; /* it is not damaged, but was just released */
+        return version_keeper(fs->roster, *version) ? err : E_IO; /* it is not damaged, but was just released */
     return add_value(value, holders);
 }
 
@@ -33,7 +33,7 @@ err_t holders_add_all(struct fs *fs, struct value *now, struct array *holders)
 {
     TRY(add_value(value_hold(now), holders));
     EACH (const struct version, version, now->versions) {
-        if (version_keeper(fs->ring, *version))
+        if (version_keeper(fs->roster, *version))
             TRY(add_version(fs, version, holders));
     }
     return E_OK;
@@ -45,7 +45,7 @@ err_t holders_add_around(struct fs *fs, uint64_t inode, uint32_t stamp, uint32_t
     struct value *now;
     TRY(record_read(fs, inode, &now));
     EACH (const struct version, version, now->versions) {
-        if (later || !version_keeper(fs->ring, *version))
+        if (later || !version_keeper(fs->roster, *version))
             continue;
         if (version->until <= stamp)
             earlier = version;

@@ -1,6 +1,6 @@
 /* Restores inodes and entries under the ids that they had, since checkpoints, journals and programs remember those.
  *
- * 1. The ring reserves those ids first, so no server gives one out.
+ * 1. The roster reserves those ids first, so no server gives one out.
  * 2. An inode and its first entry are one transaction. The collector would otherwise take the link of a failed try for
  *    garbage, and drop that of the next.
  * 3. For the same reason, the caller gives each place of an inode another link id.

@@ -44,19 +44,19 @@ static bool leads(struct fs *fs)
     return is_lowest;
 }
 
-static uint32_t count_scheduled(const struct ring *ring)
+static uint32_t count_scheduled(const struct roster *roster)
 {
     uint32_t count = 0;
-    for (uint32_t i = 0; i < ring->snapshots.count; i++)
-        if (ring->snapshots.at[i].kind == FS_SNAPSHOT_HOURLY || ring->snapshots.at[i].kind == FS_SNAPSHOT_DAILY)
+    for (uint32_t i = 0; i < roster->snapshots.count; i++)
+        if (roster->snapshots.at[i].kind == FS_SNAPSHOT_HOURLY || roster->snapshots.at[i].kind == FS_SNAPSHOT_DAILY)
             count++;
     return count;
 }
 
-static bool has_room_for_snapshot(const struct ring *ring, const struct array *survey)
+static bool has_room_for_snapshot(const struct roster *roster, const struct array *survey)
 {
     EACH (const struct surveyed, row, *survey) {
-        if (members_find(&ring->target, row->report.store) && row->report.row.total_bytes &&
+        if (members_find(&roster->target, row->report.store) && row->report.row.total_bytes &&
             free_space_left(survey_space(row), FOR_NEW_SNAPSHOT) < 0)
             return false;
     }
@@ -81,7 +81,7 @@ static void take_if_due(struct schedule *s, enum fs_snapshot_kind kind, bool has
     uint32_t epoch;
     gmtime_r(&now, &t);
     (void)strftime(name, sizeof name, kind == FS_SNAPSHOT_HOURLY ? "hourly-%Y-%m-%d-%H" : "daily-%Y-%m-%d", &t);
-    if (ring_snapshot_named(s->fs->ring, name) || host_now() < s->retry_at)
+    if (roster_snapshot_named(s->fs->roster, name) || host_now() < s->retry_at)
         return;
     if (!has_room && !s->has_reported_skip)
         report(s->fs, name, "and later ones are not taken while /data is nearly full");
@@ -93,7 +93,7 @@ static void take_if_due(struct schedule *s, enum fs_snapshot_kind kind, bool has
         report(s->fs, name, explain(err));
         s->retry_at = host_now() + RETRY_DELAY;
     }
-    if (has_room && !err && rotation_ends_with_a_jump(&s->fs->ring->snapshots, kind))
+    if (has_room && !err && rotation_ends_with_a_jump(&s->fs->roster->snapshots, kind))
         report(s->fs, name, "follows a gap or a change of the date, so it replaces no older snapshot");
 }
 
@@ -103,7 +103,7 @@ static void rotate(struct schedule *s, enum fs_snapshot_kind kind, uint32_t kept
     if (!kept)
         return;
     take_if_due(s, kind, has_room);
-    const uint32_t expired = rotation_find_expired(&s->fs->ring->snapshots, kind, kept);
+    const uint32_t expired = rotation_find_expired(&s->fs->roster->snapshots, kind, kept);
     if (expired)
         (void)snapshot_remove(s->fs, expired);
 }
@@ -112,10 +112,10 @@ static void follow_schedule(struct schedule *s)
 {
     struct fs *fs = s->fs;
     struct array survey = {0}, expiring = {0};
-    const uint32_t count = count_scheduled(fs->ring);
+    const uint32_t count = count_scheduled(fs->roster);
     if (!count)
         s->shortages = (struct shortages){0};
-    if (!count && !fs->ring->snapshots.hourly && !fs->ring->snapshots.daily)
+    if (!count && !fs->roster->snapshots.hourly && !fs->roster->snapshots.daily)
         return;
     if (survey_take(fs, &survey) == E_OK && count)
         shortages_review(fs, &s->shortages, &survey, &expiring);
@@ -123,11 +123,11 @@ static void follow_schedule(struct schedule *s)
         if (snapshot_remove(fs, snapshot->epoch) == E_OK)
             report(fs, snapshot->name, "expired early, because /data is nearly full");
     }
-    const bool has_room = has_room_for_snapshot(fs->ring, &survey);
+    const bool has_room = has_room_for_snapshot(fs->roster, &survey);
     array_free(&survey);
     array_free(&expiring);
-    rotate(s, FS_SNAPSHOT_DAILY, fs->ring->snapshots.daily, has_room);
-    rotate(s, FS_SNAPSHOT_HOURLY, fs->ring->snapshots.hourly, has_room);
+    rotate(s, FS_SNAPSHOT_DAILY, fs->roster->snapshots.daily, has_room);
+    rotate(s, FS_SNAPSHOT_HOURLY, fs->roster->snapshots.hourly, has_room);
 }
 
 static bool is_open(struct fs *fs, uint32_t epoch)
@@ -144,9 +144,9 @@ static void expire_temporary(struct schedule *s)
 {
     struct array before = s->unused;
     s->unused = (struct array){0};
-    for (uint32_t i = 0; i < s->fs->ring->snapshots.count; i++) {
-        struct unused unused = {s->fs->ring->snapshots.at[i].epoch, host_now()};
-        if (s->fs->ring->snapshots.at[i].kind != FS_SNAPSHOT_TEMPORARY || is_open(s->fs, unused.epoch))
+    for (uint32_t i = 0; i < s->fs->roster->snapshots.count; i++) {
+        struct unused unused = {s->fs->roster->snapshots.at[i].epoch, host_now()};
+        if (s->fs->roster->snapshots.at[i].kind != FS_SNAPSHOT_TEMPORARY || is_open(s->fs, unused.epoch))
             continue;
         EACH (const struct unused, known, before) {
             if (known->epoch == unused.epoch)
@@ -162,7 +162,7 @@ static void expire_temporary(struct schedule *s)
 void schedule_task(struct fs *fs)
 {
     for (struct schedule s = {.fs = fs};; pause_for(TICK)) {
-        if (!leads(fs) || ring_refresh(fs) != E_OK) {
+        if (!leads(fs) || roster_refresh(fs) != E_OK) {
             array_free(&s.unused);
             s.shortages = (struct shortages){0};
             continue;

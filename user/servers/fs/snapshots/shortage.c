@@ -19,42 +19,43 @@ struct search {
     struct fs_snapshot scheduled[FS_SNAPSHOTS_MAX];
 };
 
-static bool blocks_writes(const struct ring *ring, const struct array *survey)
+static bool blocks_writes(const struct roster *roster, const struct array *survey)
 {
     EACH (const struct surveyed, row, *survey) {
-        if (row->report.row.total_bytes && ring_has_store(ring, row->report.store) &&
+        if (row->report.row.total_bytes && roster_has_store(roster, row->report.store) &&
             !free_space_usable(survey_space(row), FOR_ACCOUNT))
             return true;
     }
     return false;
 }
 
-static bool blocks_repair(const struct ring *ring, const struct array *survey)
+static bool blocks_repair(const struct roster *roster, const struct array *survey)
 {
     bool absent[FS_MEMBERS_MAX] = {0};
-    for (uint32_t i = 0; i < ring->current.count; i++) {
-        const struct member *member = &ring->current.at[i];
-        absent[i] = survey_state(survey, ring, member) != FS_STORE_UP && !survey_of_member(survey, member)->keeps_data;
+    for (uint32_t i = 0; i < roster->current.count; i++) {
+        const struct member *member = &roster->current.at[i];
+        absent[i] =
+            survey_state(survey, roster, member) != FS_STORE_UP && !survey_of_member(survey, member)->keeps_data;
     }
-    return plan_repair_lacking(ring, survey, absent) > 0;
+    return plan_repair_lacking(roster, survey, absent) > 0;
 }
 
-static bool is_short(const struct ring *ring, const struct array *survey, enum shortage kind)
+static bool is_short(const struct roster *roster, const struct array *survey, enum shortage kind)
 {
     if (kind == SHORT_FOR_WRITES)
-        return blocks_writes(ring, survey);
-    return blocks_repair(ring, survey);
+        return blocks_writes(roster, survey);
+    return blocks_repair(roster, survey);
 }
 
 static bool is_enough(const struct search *s, uint64_t freed_bytes)
 {
     struct array assumed = {0};
     array_add(&assumed, array_slice(s->survey));
-    capacity_assume_freed(s->fs->ring, &assumed, freed_bytes);
+    capacity_assume_freed(s->fs->roster, &assumed, freed_bytes);
     EACH (struct surveyed, row, assumed) {
         row->lent_bytes += smaller(row->report.row.total_bytes / SPARE_SHARE, SPARE_MAX); /* which nobody may take */
     }
-    const bool remains = is_short(s->fs->ring, &assumed, s->kind);
+    const bool remains = is_short(s->fs->roster, &assumed, s->kind);
     array_free(&assumed);
     return !remains;
 }
@@ -81,17 +82,17 @@ static bool is_unchanged(const struct search *s, uint32_t catalog_epochs)
 {
     struct array survey = {0};
     const bool lasts = !survey_take_all(s->fs, &survey, NULL) && !departure_find_kept(s->fs, &survey) &&
-                       is_short(s->fs->ring, &survey, s->kind);
+                       is_short(s->fs->roster, &survey, s->kind);
     array_free(&survey);
-    return lasts && s->fs->ring->snapshots.epochs == catalog_epochs;
+    return lasts && s->fs->roster->snapshots.epochs == catalog_epochs;
 }
 
 static void choose_run(struct search *s, struct array *expiring)
 {
-    const uint32_t catalog_epochs = s->fs->ring->snapshots.epochs;
-    for (uint32_t i = 0; i < s->fs->ring->snapshots.count; i++)
-        if (snapshot_is_scheduled(&s->fs->ring->snapshots.at[i]))
-            s->scheduled[s->count++] = s->fs->ring->snapshots.at[i];
+    const uint32_t catalog_epochs = s->fs->roster->snapshots.epochs;
+    for (uint32_t i = 0; i < s->fs->roster->snapshots.count; i++)
+        if (snapshot_is_scheduled(&s->fs->roster->snapshots.at[i]))
+            s->scheduled[s->count++] = s->fs->roster->snapshots.at[i];
     const uint32_t last = s->count ? end_of_run(s, 0) : 0;
     if (last == s->count)
         return;
@@ -117,7 +118,7 @@ void shortages_review(struct fs *fs, struct shortages *known, struct array *surv
     }
     for (enum shortage kind = 0; kind < SHORTAGES && !expiring->bytes; kind++) {
         uint64_t *since = &known->since[kind];
-        if (!is_short(fs->ring, survey, kind)) {
+        if (!is_short(fs->roster, survey, kind)) {
             *since = 0;
         } else if (!*since) {
             *since = host_now();

@@ -4,7 +4,7 @@
  * 1. A version is garbage once no snapshot has it. Its header tells, so freeing it writes nothing and needs no room.
  * 2. Its chunks go before it does, so that an interrupted release is repeated. */
 #include "heal/sweep.h"
-#include "mappings/loans.h"
+#include "mappings/kept_states.h"
 #include "snapshots/catalog.h"
 #include "snapshots/holders.h"
 #include "snapshots/versions.h"
@@ -12,11 +12,11 @@
 #define RETRY_DELAY (10 * SECOND)
 #define SWEEP_DELAY (SECOND / 2) /* for the catch-up of the new epoch, which copies back a half-deleted chunk */
 
-static err_t recall_loans(struct fs *fs, uint64_t inode)
+static err_t recall_kept_states(struct fs *fs, uint64_t inode)
 {
     struct value *now;
     TRY(record_read(fs, inode, &now));
-    const err_t err = loans_recall_before(fs, now);
+    const err_t err = kept_states_recall_before(fs, now);
     value_drop(now);
     return err;
 }
@@ -43,7 +43,7 @@ static err_t visit_chunks(struct fs *fs, const struct chunk_header *header, uint
     if (!err && staying)
         err = holders_add_at(fs, header->inode, staying, &holders);
     if (!err && !bytes && inode.fields.level)
-        err = recall_loans(fs, header->inode);
+        err = recall_kept_states(fs, header->inode);
     if (!err) {
         if (bytes)
             err = holders_measure_rest(fs, &holders, &inode, bytes);
@@ -63,7 +63,7 @@ static err_t release_listed(struct sweep *s, struct slice listed, bool only_lead
     err_t err = E_OK;
     EACH (const struct listed, row, listed) {
         const struct chunk_header *header = &row->head.chunk;
-        if (err == E_IO || !chunk_is_version(header) || version_keeper(s->fs->ring, version_of_chunk(header)) ||
+        if (err == E_IO || !chunk_is_version(header) || version_keeper(s->fs->roster, version_of_chunk(header)) ||
             (only_leading && sweep_own_replica(s, row->id) != 1))
             continue;
         err = visit_chunks(s->fs, header, 0, NULL);
@@ -142,7 +142,7 @@ static void await_enough(const struct fs *fs, const struct call *calls, uint32_t
             if (calls[i].pending)
                 pending = &calls[i];
         }
-        const bool needs_more = members_have_majority(&fs->ring->current, is_silent);
+        const bool needs_more = members_have_majority(&fs->roster->current, is_silent);
         const uint64_t deadline = start + (needs_more ? RPC_PATIENCE : HEDGE_DELAY);
         if (!pending || host_now() >= deadline)
             return;
@@ -155,11 +155,11 @@ static err_t list_versions(struct fs *fs, uint64_t after, uint64_t *last, struct
 {
     struct array ids = {0};
     struct event answered = {0};
-    const uint32_t count = fs->ring->current.count, epoch = fs->ring->epoch;
+    const uint32_t count = fs->roster->current.count, epoch = fs->roster->epoch;
     struct call *calls = allocate(count * sizeof *calls);
     bool is_silent[FS_MEMBERS_MAX] = {0};
     for (uint32_t i = 0; i < count; i++) {
-        const struct member *m = &fs->ring->current.at[i];
+        const struct member *m = &fs->roster->current.at[i];
         const struct rpc_header scan = {.op = RPC_SCAN_CHUNKS, .epoch = epoch, .store = m->store, .object = after};
         rpc_start(fs, &calls[i], &answered, m->node, scan, NULL);
     }
@@ -178,7 +178,7 @@ static err_t list_versions(struct fs *fs, uint64_t after, uint64_t *last, struct
     }
     release(calls);
     array_free(&ids);
-    return fs->ring->epoch == epoch && !members_have_majority(&fs->ring->current, is_silent) ? E_OK : E_IO;
+    return fs->roster->epoch == epoch && !members_have_majority(&fs->roster->current, is_silent) ? E_OK : E_IO;
 }
 
 static void add_space(struct array *spaces, struct fs_snapshot_space more)
@@ -193,10 +193,10 @@ static void add_space(struct array *spaces, struct fs_snapshot_space more)
 }
 
 /* The newest snapshot up to `until` that stays when the scheduled ones from `first` on expire, or 0. */
-static uint32_t newest_staying(const struct ring *ring, uint32_t first, uint32_t until)
+static uint32_t newest_staying(const struct roster *roster, uint32_t first, uint32_t until)
 {
     uint32_t newest = 0;
-    for (const struct fs_snapshot *s = ring->snapshots.at; s < ring->snapshots.at + ring->snapshots.count; s++)
+    for (const struct fs_snapshot *s = roster->snapshots.at; s < roster->snapshots.at + roster->snapshots.count; s++)
         if (s->epoch <= until && (s->epoch < first || !snapshot_is_scheduled(s)))
             newest = s->epoch;
     return newest;
@@ -211,8 +211,8 @@ static err_t try_measure(struct fs *fs, uint32_t first, uint64_t *position, stru
     spaces->bytes = 0;
     EACH (const struct chunk_header, header, headers) {
         const struct version version = version_of_chunk(header);
-        const uint32_t staying = first ? newest_staying(fs->ring, first, version.until) : 0;
-        struct fs_snapshot_space space = {version_keeper(fs->ring, version), 0, version_bytes(header)};
+        const uint32_t staying = first ? newest_staying(fs->roster, first, version.until) : 0;
+        struct fs_snapshot_space space = {version_keeper(fs->roster, version), 0, version_bytes(header)};
         if (err || !space.epoch || header->id > last || staying > version.from)
             continue;
         err = visit_chunks(fs, header, staying, &space.bytes);

@@ -34,20 +34,20 @@ bool versions_decode(struct slice stored, struct value *value)
     return value->versions.bytes <= stored.bytes;
 }
 
-uint32_t version_keeper(const struct ring *ring, struct version version)
+uint32_t version_keeper(const struct roster *roster, struct version version)
 {
-    for (uint32_t i = ring->snapshots.count; i-- > 0;) {
-        const uint32_t epoch = ring->snapshots.at[i].epoch;
+    for (uint32_t i = roster->snapshots.count; i-- > 0;) {
+        const uint32_t epoch = roster->snapshots.at[i].epoch;
         if (epoch <= version.until)
             return epoch > version.from ? epoch : 0;
     }
     return 0;
 }
 
-bool versions_are_kept(const struct ring *ring, const struct value *value)
+bool versions_are_kept(const struct roster *roster, const struct value *value)
 {
     EACH (const struct version, version, value->versions) {
-        if (version_keeper(ring, *version))
+        if (version_keeper(roster, *version))
             return true;
     }
     return false;
@@ -80,14 +80,14 @@ struct versioning versions_plan(struct fs *fs, const struct swap *swap)
     static const struct value nothing;
     const struct value *old = swap->expected ? swap->expected : &nothing;
     const bool is_seen = versions_sees(swap), is_first = !swap->expected && !swap->terms.is_unseen;
-    struct versioning plan = {.is_bound = is_seen || swap->terms.has_cut, .cut = ring_cut(fs->ring)};
+    struct versioning plan = {.is_bound = is_seen || swap->terms.has_cut, .cut = roster_cut(fs->roster)};
     struct prefix prefix = {{RECORD_VERSION, RECORD_VERSIONED}, old->stamp, 0};
     if (!plan.cut)
         return plan;
     if (is_seen || is_first)
         prefix.stamp = (uint32_t)larger(old->stamp, plan.cut);
     EACH (const struct version, version, old->versions) {
-        if (version_keeper(fs->ring, *version))
+        if (version_keeper(fs->roster, *version))
             array_add(&plan.prefix, SLICE_OF(*version));
     }
     if (is_seen && old->stamp < plan.cut && old->payload.bytes) {

@@ -15,7 +15,7 @@ struct PACKED version {
 
 /* What a swap writes around its payload. */
 struct versioning {
-    bool is_bound; /* it may be proposed only while the ring has this cut, and takes no snapshot */
+    bool is_bound; /* it may be proposed only while the roster has this cut, and takes no snapshot */
     uint32_t cut;
     struct array prefix;
     struct buffer *chunk; /* the replaced value, which must be durable first; or NULL */
@@ -29,8 +29,8 @@ bool versions_sees(const struct swap *swap);
 struct versioning versions_plan(struct fs *fs, const struct swap *swap);
 
 /* The newest snapshot that has the version. 0: there is none, and never will be. */
-uint32_t version_keeper(const struct ring *ring, struct version version);
-bool versions_are_kept(const struct ring *ring, const struct value *value); /* any of them */
+uint32_t version_keeper(const struct roster *roster, struct version version);
+bool versions_are_kept(const struct roster *roster, const struct value *value); /* any of them */
 /* A value of no register, with the version's payload. */
 err_t version_read(struct fs *fs, uint64_t chunk, struct value **value);
 

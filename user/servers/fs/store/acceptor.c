@@ -11,7 +11,7 @@
  * 3. If only a value is unreadable, its ballots still hold. The store still accepts, and confirms a value that the
  *    reader already has, but it fails every other read and every prepare.
  * 4. A purged register leaves its promise in the floor, so a delayed accept cannot bring an old value back.
- * 5. A record from before the store last left the ring is *void*, and counts as absent, because the store rejoined
+ * 5. A record from before the store last left the roster is *void*, and counts as absent, because the store rejoined
  *    as an empty acceptor.
  * 6. The cached ballots of a register are dropped before its record changes. */
 #include "heal/heal.h"

@@ -66,8 +66,8 @@ static err_t replace_bad(struct store *s, uint64_t id, const struct buffer *chun
 /* With fewer replicas, a full store gets its space back only after it has taken the chunks that it missed. */
 static enum room room_for_repair(const struct store *s)
 {
-    const struct ring *ring = s->drive->fs->ring;
-    return members_replicas(&ring->target) < members_replicas(&ring->current) ? ROOM_HALF_RESERVE : ROOM_ORDINARY;
+    const struct roster *roster = s->drive->fs->roster;
+    return members_replicas(&roster->target) < members_replicas(&roster->current) ? ROOM_HALF_RESERVE : ROOM_ORDINARY;
 }
 
 static err_t put(struct store *s, uint64_t id, const struct buffer *chunk, enum room room)

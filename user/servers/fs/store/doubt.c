@@ -27,7 +27,7 @@ void doubt_add(struct store *s, struct doubt doubt)
     bool full = state->doubt_count >= DOUBTS_MAX - 1;
     uint8_t kept = 0;
     doubt.first = larger(doubt.first, 1); /* 0 is no id */
-    if (doubt.table == TABLE_RING || doubt.first > doubt.last)
+    if (doubt.table == TABLE_ROSTER || doubt.first > doubt.last)
         return;
     for (uint32_t i = 0; i < state->doubt_count; i++) {
         if (overlap(state->doubts[i], doubt) || (full && state->doubts[i].table == doubt.table))

@@ -36,7 +36,7 @@ void drive_add(struct fs *fs)
     fs->drive_count++;
     if (drive->index)
         replica_start(drive);
-    if (fs->ring)
+    if (fs->roster)
         drive_spawn(drive, sweep_task);
 }
 
@@ -90,7 +90,7 @@ static void scan_task(struct fs *fs)
 {
     for (err_t err = E_AGAIN;;) {
         pause_for(SCAN_INTERVAL);
-        if (err || (fs->ring && drives_missing(fs, &fs->ring->current)))
+        if (err || (fs->roster && drives_missing(fs, &fs->roster->current)))
             err = drives_scan(fs);
     }
 }

@@ -140,7 +140,7 @@ uint64_t grantor_grant(struct drive *drive, const struct envelope *read)
     struct fs *fs = drive->fs;
     struct granted_leases *all = &fs->granted;
     struct leased_read body;
-    if (!slice_get(buffer_slice(read->body), &body, sizeof body) || read->header.epoch != fs->ring->epoch ||
+    if (!slice_get(buffer_slice(read->body), &body, sizeof body) || read->header.epoch != fs->roster->epoch ||
         is_awaited(drive, read->header.object))
         return 0;
     limit_memory(fs);
@@ -152,9 +152,9 @@ uint64_t grantor_grant(struct drive *drive, const struct envelope *read)
     }
     set_add(fs, &holder->leased, read->header.object);
     holder->last_call = larger(holder->last_call, read->header.call);
-    if (all->epoch != fs->ring->epoch)
+    if (all->epoch != fs->roster->epoch)
         all->older_until = all->until;
-    all->epoch = fs->ring->epoch;
+    all->epoch = fs->roster->epoch;
     all->until = holder->until = host_now() + LEASE_GRANTED;
     return holder->serial;
 }
@@ -221,6 +221,6 @@ void grantor_serve_release(struct fs *fs, const struct envelope *release)
 bool grantor_has_older_leases(const struct drive *drive)
 {
     const struct granted_leases *all = &drive->fs->granted;
-    const uint64_t until = all->epoch == drive->fs->ring->epoch ? all->older_until : all->until;
+    const uint64_t until = all->epoch == drive->fs->roster->epoch ? all->older_until : all->until;
     return host_now() < larger(until, drive->replica.unknown_leases_until);
 }

@@ -48,7 +48,7 @@ void ledger_drop(struct store *s)
 static struct ledger *valid_ledger(struct store *s)
 {
     const struct ledger *l = s->ledger;
-    if (l && (l->doubts_raised != s->doubts_raised || !members_equal(&l->members, &s->fs->ring->current)))
+    if (l && (l->doubts_raised != s->doubts_raised || !members_equal(&l->members, &s->fs->roster->current)))
         ledger_drop(s);
     return s->ledger;
 }
@@ -56,7 +56,7 @@ static struct ledger *valid_ledger(struct store *s)
 /* 0 unless this store is the first or the second. */
 static uint64_t first_replica(const struct store *s, uint64_t id)
 {
-    const struct placement p = ring_place(s->fs->ring, id);
+    const struct placement p = roster_place(s->fs->roster, id);
     const bool counts = p.replicas[0].store == s->id || (p.config.current & 2 && p.replicas[1].store == s->id);
     return counts && id > RENAME_REGISTER ? p.replicas[0].store : 0;
 }
@@ -182,7 +182,7 @@ static void begin_count(struct store *s)
 {
     ledger_drop(s);
     s->ledger = allocate(sizeof *s->ledger);
-    s->ledger->members = s->fs->ring->current;
+    s->ledger->members = s->fs->roster->current;
     s->ledger->doubts_raised = s->doubts_raised;
     s->ledger->expires_at = DEADLINE_NEVER;
 }

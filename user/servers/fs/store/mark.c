@@ -13,7 +13,7 @@
  * 4. A proposer asks for the mark at once if a forgotten vote could change its outcome (quorum/rollback.c). Other
  *    votes are on all replicas. Catch-up restores those, since a comparison also waits for the mark.
  *
- * A store needs no mark if it is in memory or has never been a member of a ring. If the key table is too full for
+ * A store needs no mark if it is in memory or has never been a member of a roster. If the key table is too full for
  * the mark, the store logs that and serves without this protection. */
 #include "store/store.h"
 

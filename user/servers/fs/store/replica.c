@@ -3,8 +3,8 @@
  * 1. A reply waits until what it reports is durable. Only removals are committed later: if one is lost, garbage stays.
  *    Copies for a repair are too, and their reply promises nothing.
  * 2. The store serves only the epoch that it has saved. Saving it closes the earlier ones, also after a crash.
- * 3. A store that the ring has left out keeps its data. It is erased only if it cannot rejoin otherwise, and only after
- *    every member has verified all of its objects on all their replicas.
+ * 3. A store that the roster has left out keeps its data. It is erased only if it cannot rejoin otherwise, and only
+ * after every member has verified all of its objects on all their replicas.
  * 4. Requests in the background have their own queue. A busy store gives them a fifth of its turns.
  * 5. A change of a leased register is deferred (quorum/read_leases.c). Other requests pass it, except
  *    the later changes of its step, which are to share its flush. */
@@ -55,18 +55,20 @@ static bool is_corrupt(const struct store *s)
 
 static bool is_left_out(const struct store *s)
 {
-    const struct ring *ring = s->fs->ring;
-    return ring && s->state.volume == ring->volume && s->state.epoch < ring->epoch && !ring_has_store(ring, s->id);
+    const struct roster *roster = s->fs->roster;
+    return roster && s->state.volume == roster->volume && s->state.epoch < roster->epoch &&
+           !roster_has_store(roster, s->id);
 }
 
 /* Release 0.2 knows no `left_epoch`, so a store of its format can rejoin only as an empty one. */
 static bool needs_erasing(const struct store *s)
 {
-    const struct ring *ring = s->fs->ring;
+    const struct roster *roster = s->fs->roster;
     if (is_left_out(s))
         return is_corrupt(s) || (s->format && s->format->version == 1);
-    bool is_ours = ring && (!s->state.volume || (s->state.volume == ring->volume && s->state.epoch == ring->epoch));
-    return is_ours && is_corrupt(s) && !ring_has_store(ring, s->id) && !drives_missing(s->fs, &ring->current);
+    bool is_ours =
+        roster && (!s->state.volume || (s->state.volume == roster->volume && s->state.epoch == roster->epoch));
+    return is_ours && is_corrupt(s) && !roster_has_store(roster, s->id) && !drives_missing(s->fs, &roster->current);
 }
 
 /* A disk that the first attempt mounts has been here since its drive was added. */
@@ -88,7 +90,7 @@ static void prepare_store(struct replica *r)
     err_t err = E_OK;
     if (!s->format)
         err = store_mount(s);
-    if (needs_erasing(s) && drive->replica.erasable_epoch == fs->ring->epoch) {
+    if (needs_erasing(s) && drive->replica.erasable_epoch == fs->roster->epoch) {
         host_log_warning(fs, "erasing the data partition; other stores have all its data");
         err = store_erase(s);
     }
@@ -98,7 +100,7 @@ static void prepare_store(struct replica *r)
         await_unknown_leases(s);
     }
     drive->replica.has_tried = true;
-    if (s->id != previous && fs->ring) {
+    if (s->id != previous && fs->roster) {
         drive->sweep.swept_epoch = 0;
         sweep_request_in(drive, SWEEP_CATCH_UP);
     }
@@ -112,23 +114,23 @@ static void prepare_store(struct replica *r)
     }
 }
 
-static void synchronize_ring(struct store *s)
+static void synchronize_roster(struct store *s)
 {
-    const struct ring *ring = s->fs->ring;
+    const struct roster *roster = s->fs->roster;
     struct store_state *state = &s->state;
-    if (!ring || !s->format || (state->volume ? state->volume != ring->volume : !ring_has_store(ring, s->id)))
+    if (!roster || !s->format || (state->volume ? state->volume != roster->volume : !roster_has_store(roster, s->id)))
         return;
-    if (ring->epoch > state->epoch && ring_has_store(ring, s->id)) {
-        store_save_ring(s, ring);
+    if (roster->epoch > state->epoch && roster_has_store(roster, s->id)) {
+        store_save_roster(s, roster);
     } else if (is_left_out(s) && !needs_erasing(s)) {
-        state->left_epoch = ring->epoch;
+        state->left_epoch = roster->epoch;
         state->doubt_count = 0;
         state->sweep = (struct sweep_state){0};
         s->doubts_raised++;
-        store_save_ring(s, ring);
-    } else if (ring->epoch < state->epoch) {
-        struct buffer *saved = store_load_ring(s);
-        ring_learn(s->fs, buffer_slice(saved), false);
+        store_save_roster(s, roster);
+    } else if (roster->epoch < state->epoch) {
+        struct buffer *saved = store_load_roster(s);
+        roster_learn(s->fs, buffer_slice(saved), false);
         buffer_drop(saved);
     }
 }
@@ -162,8 +164,8 @@ static err_t serve_notes(struct store *s, struct slice body, struct buffer **rep
     if (s->format->version == 1)
         return E_NOT_FOUND;
     if (body.bytes)
-        return store_put(s, TABLE_RING, NOTES_ID, body, ROOM_RESERVE);
-    return s->format->get(s, TABLE_RING, NOTES_ID, &found, reply);
+        return store_put(s, TABLE_ROSTER, NOTES_ID, body, ROOM_RESERVE);
+    return s->format->get(s, TABLE_ROSTER, NOTES_ID, &found, reply);
 }
 
 static err_t drain(struct store *s, bool is_drained)
@@ -171,9 +173,9 @@ static err_t drain(struct store *s, bool is_drained)
     if (s->format->version == 1)
         return E_IO;
     if (is_drained)
-        TRY(store_put(s, TABLE_RING, DRAIN_ID, SLICE_OF(is_drained), ROOM_RESERVE));
+        TRY(store_put(s, TABLE_ROSTER, DRAIN_ID, SLICE_OF(is_drained), ROOM_RESERVE));
     else if (s->is_drained)
-        store_remove(s, TABLE_RING, DRAIN_ID);
+        store_remove(s, TABLE_ROSTER, DRAIN_ID);
     store_change_state(s);
     s->is_drained = is_drained;
     return E_OK;
@@ -182,8 +184,8 @@ static err_t drain(struct store *s, bool is_drained)
 static err_t serve(struct store *s, const struct envelope *request, struct buffer **reply)
 {
     enum rpc_op op = request->header.op;
-    synchronize_ring(s);
-    const struct ring *ring = s->fs->ring;
+    synchronize_roster(s);
+    const struct roster *roster = s->fs->roster;
     if (op == RPC_REPORT) {
         *reply = report_make(s, is_corrupt(s) || needs_erasing(s), request->header.epoch);
         return E_OK;
@@ -197,13 +199,13 @@ static err_t serve(struct store *s, const struct envelope *request, struct buffe
             return E_IO;
         return drain(s, request->header.object);
     }
-    if (!ring || request->header.epoch != ring->epoch) {
-        *reply = ring ? ring_encode(ring) : NULL;
+    if (!roster || request->header.epoch != roster->epoch) {
+        *reply = roster ? roster_encode(roster) : NULL;
         return E_STALE_FENCE;
     }
     if (!s->format)
         return E_IO;
-    if (request->header.store != s->id || s->state.epoch != ring->epoch)
+    if (request->header.store != s->id || s->state.epoch != roster->epoch)
         return E_GONE;
     if ((op == RPC_LIST || op == RPC_PEEK || op == RPC_ADOPT || op == RPC_NOTES) && request->node != s->fs->node)
         return E_NOT_SUPPORTED;

@@ -43,7 +43,7 @@ static void add_activity(const struct store *s, struct report *report)
         report->row.activity = FS_SCRUB;
     if (report->row.activity && !drive->sweep.progress.activity) /* it has not begun; the figure is an earlier pass's */
         report->row.visited = 0;
-    const bool awaits_leases = s->fs->ring && ring_changing(s->fs->ring) && grantor_has_older_leases(drive);
+    const bool awaits_leases = s->fs->roster && roster_changing(s->fs->roster) && grantor_has_older_leases(drive);
     if (!s->state.doubt_count && !awaits_leases)
         report->swept_epoch = drive->sweep.swept_epoch;
     if (doubt_overlaps(s, (struct doubt){TABLE_REGISTERS, 0, UINT64_MAX}))
@@ -60,7 +60,7 @@ static void add_activity(const struct store *s, struct report *report)
 
 struct buffer *report_make(struct store *s, bool is_corrupt, enum report_trailer trailer)
 {
-    struct buffer *ring = s->format && trailer != TRAILER_DISK ? store_load_ring(s) : NULL;
+    struct buffer *roster = s->format && trailer != TRAILER_DISK ? store_load_roster(s) : NULL;
     const struct usage usage = s->format ? s->format->usage(s) : (struct usage){0};
     struct report report = identify(s);
     add_activity(s, &report);
@@ -72,7 +72,7 @@ struct buffer *report_make(struct store *s, bool is_corrupt, enum report_trailer
     report.row.registers = usage.registers;
     report.row.chunks = usage.chunks;
     struct buffer *reply =
-        trailer == TRAILER_DISK ? with_disk_name(s, report) : buffer_join(SLICE_OF(report), buffer_slice(ring));
-    buffer_drop(ring);
+        trailer == TRAILER_DISK ? with_disk_name(s, report) : buffer_join(SLICE_OF(report), buffer_slice(roster));
+    buffer_drop(roster);
     return reply;
 }

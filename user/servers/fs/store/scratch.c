@@ -30,9 +30,9 @@ static void free_transfer(struct scratch_transfer *t)
 static uint64_t repair_bytes(const struct fs *fs, uint64_t used_bytes)
 {
     uint32_t here = 0;
-    if (!fs->ring)
+    if (!fs->roster)
         return used_bytes;
-    const struct members *members = &fs->ring->current;
+    const struct members *members = &fs->roster->current;
     for (uint32_t i = 0; i < members->count; i++)
         if (members->at[i].node == fs->node)
             here++;
@@ -46,7 +46,7 @@ static bool takes_writes(const struct store *s)
 {
     if (!s || !s->v2 || !s->states || s->format->version == 1 || s->failed || s->in_memory)
         return false;
-    const bool is_foreign = s->state.volume && s->fs->ring && s->state.volume != s->fs->ring->volume;
+    const bool is_foreign = s->state.volume && s->fs->roster && s->state.volume != s->fs->roster->volume;
     return !is_foreign && !s->is_drained && !replica_is_stalled(s->drive);
 }
 

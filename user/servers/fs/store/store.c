@@ -126,7 +126,7 @@ static err_t finish_mount(struct store *s, err_t err)
     s->states = allocate(s->state_count * sizeof *s->states);
     s->durable_stamp = s->state.stamp;
     s->doubts_raised++;
-    s->is_drained = s->format->version > 1 && !s->format->get(s, TABLE_RING, DRAIN_ID, &(struct listed){0}, NULL);
+    s->is_drained = s->format->version > 1 && !s->format->get(s, TABLE_ROSTER, DRAIN_ID, &(struct listed){0}, NULL);
     return E_OK;
 }
 
@@ -221,22 +221,23 @@ void store_commit(struct store *s)
     host_wake(&s->drive->replica.committed);
 }
 
-struct buffer *store_load_ring(struct store *s)
+struct buffer *store_load_roster(struct store *s)
 {
     struct listed found;
     struct buffer *encoded = NULL;
-    s->format->get(s, TABLE_RING, RING_ID, &found, &encoded);
+    s->format->get(s, TABLE_ROSTER, ROSTER_ID, &found, &encoded);
     return encoded;
 }
 
-/* The state alone closes the earlier epochs. The ring is a copy for the day on which the cluster's tables are lost. */
-void store_save_ring(struct store *s, const struct ring *ring)
+/* The state alone closes the earlier epochs. The roster is a copy for the day on which the cluster's tables are lost.
+ */
+void store_save_roster(struct store *s, const struct roster *roster)
 {
-    struct buffer *encoded = ring_encode(ring);
-    ASSERT(ring->epoch >= s->state.epoch);
-    s->state.volume = ring->volume;
-    s->state.epoch = ring->epoch;
-    store_put(s, TABLE_RING, RING_ID, buffer_slice(encoded), ROOM_RESERVE);
+    struct buffer *encoded = roster_encode(roster);
+    ASSERT(roster->epoch >= s->state.epoch);
+    s->state.volume = roster->volume;
+    s->state.epoch = roster->epoch;
+    store_put(s, TABLE_ROSTER, ROSTER_ID, buffer_slice(encoded), ROOM_RESERVE);
     store_change_state(s);
     buffer_drop(encoded);
 }

@@ -15,12 +15,12 @@
 #define TRANSFER_BLOCKS (CHUNK_BYTES / BLOCK_BYTES)
 #define DOUBTS_MAX      16u
 #define STORE_MAGIC     "SHOALDAT"
-#define RING_ID         1u /* in TABLE_RING */
+#define ROSTER_ID       1u /* in TABLE_ROSTER */
 #define NOTES_ID        2u /* the same; a struct pass_notes */
-#define DRAIN_ID        3u /* the same; exists while the operator wants the store out of the ring */
+#define DRAIN_ID        3u /* the same; exists while the operator wants the store out of the roster */
 #define SUPERBLOCKS     2u /* at the start of the partition, in every format */
 
-enum table { TABLE_RING, TABLE_REGISTERS, TABLE_CHUNKS, TABLE_COUNT };
+enum table { TABLE_ROSTER, TABLE_REGISTERS, TABLE_CHUNKS, TABLE_COUNT };
 
 /* The ids from `first` to `last`, of which the store may have forgotten some. */
 struct PACKED doubt {
@@ -30,7 +30,7 @@ struct PACKED doubt {
 
 /* How far repair has come; see heal/sweep.c. */
 struct PACKED sweep_state {
-    uint64_t members; /* a digest of the ring's members, for which the rest holds */
+    uint64_t members; /* a digest of the roster's members, for which the rest holds */
     uint64_t clean;   /* records up to this stamp are on all their replicas, as far as `pass` and `after` have come */
     uint64_t after;
     uint8_t pass;
@@ -40,7 +40,7 @@ struct PACKED store_state {
     uint64_t stamp;  /* of the last commit; rises with every commit that changes a record */
     uint64_t volume; /* 0: never a member */
     uint32_t epoch;
-    uint32_t left_epoch;       /* the ring last went on without this store in this epoch; older registers are void */
+    uint32_t left_epoch;       /* the roster last went on without this store in this epoch; older registers are void */
     struct paxos_ballot floor; /* promised for every register that has no record */
     struct sweep_state sweep;
     uint8_t doubt_count;
@@ -178,8 +178,8 @@ err_t store_put(struct store *s, enum table table, uint64_t id, struct slice rec
 void store_remove(struct store *s, enum table table, uint64_t id); /* no reply waits for it to be durable */
 void store_change_state(struct store *s);                          /* after `state` was changed; does not block */
 void store_commit(struct store *s);
-struct buffer *store_load_ring(struct store *s);
-void store_save_ring(struct store *s, const struct ring *ring);
+struct buffer *store_load_roster(struct store *s);
+void store_save_roster(struct store *s, const struct roster *roster);
 bool superblock_is_valid(const void *block, size_t bytes);
 void superblock_seal(struct store *s, struct superblock *super, uint32_t version, size_t bytes);
 

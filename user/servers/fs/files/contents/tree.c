@@ -135,7 +135,7 @@ err_t tree_change_apply(struct tree_change *change)
 {
     struct inode *inode = change->inode;
     struct slice leaves = array_slice(&change->leaves);
-    change->may_be_lent = inode->fields.level > 0;
+    change->may_be_kept = inode->fields.level > 0;
     array_add(&change->roots, inode->roots);
     EACH (const struct tree_leaf, leaf, leaves) {
         while (leaf->index >> TREE_BITS * inode->fields.level >= TREE_ROOTS)
@@ -155,7 +155,7 @@ void tree_change_end(struct tree_change *change, err_t outcome, const struct val
     uploads_wait(change->fs, &change->uploads);
     EACH (const struct superseded, chunk, change->obsolete) {
         if (!outcome)
-            reaper_add_superseded(change->fs, written, *chunk, change->may_be_lent);
+            reaper_add_superseded(change->fs, written, *chunk, change->may_be_kept);
     }
     EACH (const uint64_t, id, change->created) {
         if (outcome == E_CONFLICT)

@@ -24,7 +24,7 @@ struct tree_change {
     struct array created;  /* ids, to delete if the attempt fails */
     struct array obsolete; /* struct superseded, to delete if it succeeds */
     struct array roots;
-    bool may_be_lent; /* the state before it; see loans.h */
+    bool may_be_kept; /* the state before it; see kept_states.h */
 };
 
 /* `id` is 0 for a hole. That of a leaf may have CHUNK_DELTA. */

@@ -129,7 +129,7 @@ static void end_outdated(struct fs *fs, struct combiner *c)
         const bool is_abandoned = !offer->request && host_now() >= offer->heard_at + RPC_PATIENCE;
         if (offer->head.base_version < version_of(c))
             end_offer(fs, c, take_offer(link), E_CONFLICT);
-        else if (offer->head.epoch != fs->ring->epoch || is_abandoned || !has_data(c->offers))
+        else if (offer->head.epoch != fs->roster->epoch || is_abandoned || !has_data(c->offers))
             end_offer(fs, c, take_offer(link), E_NOT_SUPPORTED);
         else
             link = &(*link)->next;
@@ -139,7 +139,7 @@ static void end_outdated(struct fs *fs, struct combiner *c)
 static bool is_ready(const struct fs *fs, const struct combiner *c, const struct offer *offer)
 {
     return offer->encoded.bytes == offer->bytes && offer->head.base_version == version_of(c) &&
-           offer->head.epoch == fs->ring->epoch;
+           offer->head.epoch == fs->roster->epoch;
 }
 
 /* When the commit is to begin, unless another offer or part arrives. A long offer holds it up while its parts keep
@@ -185,7 +185,7 @@ static void commit_ready(struct fs *fs, struct combiner *c)
     const uint64_t began_at = host_now();
     if (!offers)
         return;
-    const err_t verdict = merge_and_commit(fs, &c->inode, offers, fs->ring->epoch);
+    const err_t verdict = merge_and_commit(fs, &c->inode, offers, fs->roster->epoch);
     c->gathering = gathering_after(gathering_of(offers), count_offers(offers) + count_offers(c->offers), began_at);
     if (verdict == E_CONFLICT)
         (void)update_inode(fs, c);
@@ -256,7 +256,7 @@ static struct combiner *combiner_of(struct fs *fs, uint64_t id)
     for (struct combiner *c = fs->files.combiners; c; c = c->next, count++)
         if (c->id == id)
             return c;
-    if (count == COMBINERS_MAX || !fs->ring || !file_find(fs, id))
+    if (count == COMBINERS_MAX || !fs->roster || !file_find(fs, id))
         return NULL;
     struct combiner *c = allocate(sizeof *c);
     *c = (struct combiner){.next = fs->files.combiners, .id = id};

@@ -28,7 +28,7 @@ static struct array encode_offer(const struct file *file)
                                     .buffered_bytes = file->buffered_bytes,
                                     .fence = file->origin.fence,
                                     .gathering = file->nodes,
-                                    .epoch = file->fs->ring->epoch,
+                                    .epoch = file->fs->roster->epoch,
                                     .clears_set_ids = file->origin.clears_set_ids != 0};
     struct array offer = {0};
     array_add(&offer, SLICE_OF(head));

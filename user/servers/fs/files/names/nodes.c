@@ -46,7 +46,7 @@ static err_t describe_in(struct view *view, uint32_t snapshot, uint64_t id, stru
     return E_OK;
 }
 
-/* The root does not list it. A read without a lease brings the ring up to date, except for a snapshot's last step. */
+/* The root does not list it. A read without a lease brings the roster up to date, except for a snapshot's last step. */
 static err_t look_up_catalog(struct view *view, const struct slot *slot, struct vfs_node *node_out)
 {
     if (slot->directory->value->id != ROOT_INODE ||
@@ -55,9 +55,9 @@ static err_t look_up_catalog(struct view *view, const struct slot *slot, struct 
     struct value *root;
     TRY(register_read(view->fs, ROOT_INODE, &root));
     value_drop(root);
-    if (view->fs->ring->snapshots.pending)
-        (void)ring_refresh(view->fs);
-    if (!view->fs->ring->snapshots.epochs)
+    if (view->fs->roster->snapshots.pending)
+        (void)roster_refresh(view->fs);
+    if (!view->fs->roster->snapshots.epochs)
         return E_NO_ENTRY;
     return describe_in(view, CATALOG, ROOT_INODE, node_out);
 }

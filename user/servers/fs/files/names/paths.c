@@ -480,9 +480,9 @@ static void prepend(struct array *path, const char *name, size_t bytes)
     array_insert(path, 0, (struct slice){"/", 1});
 }
 
-static err_t prepend_snapshot(const struct ring *ring, uint32_t epoch, struct array *path)
+static err_t prepend_snapshot(const struct roster *roster, uint32_t epoch, struct array *path)
 {
-    const struct fs_snapshot *snapshot = ring_snapshot(ring, epoch);
+    const struct fs_snapshot *snapshot = roster_snapshot(roster, epoch);
     if (snapshot)
         prepend(path, snapshot->name, strlen(snapshot->name));
     prepend(path, FS_SNAPSHOTS_NAME, strlen(FS_SNAPSHOTS_NAME));
@@ -513,7 +513,7 @@ static err_t ancestry_step(struct view *view, void *context)
         prepend(a->path, slot.entry->name, slot.entry->name_bytes);
     }
     if (snapshot)
-        return prepend_snapshot(view->fs->ring, snapshot, a->path);
+        return prepend_snapshot(view->fs->roster, snapshot, a->path);
     return E_OK;
 }
 

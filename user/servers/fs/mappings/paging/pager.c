@@ -30,7 +30,7 @@ size_t pager_files_max(void)
 err_t pager_open_volume(uint64_t volume)
 {
     TRY(volume_open(&the_fs));
-    return the_fs.ring->volume == volume ? E_OK : E_GONE;
+    return the_fs.roster->volume == volume ? E_OK : E_GONE;
 }
 
 static err_t serve_fault(struct fault_loop *loop, const struct page_fault *fault)

@@ -1,22 +1,22 @@
 /* Private mappings and program text. Each shows a range of one state of its file, and never changes.
  *
- * A large range is a sealed cache that faults fill from a loan (mappings/loans.h). When the loan is recalled, the whole
- * range is loaded and pinned. If that does not fit, only the changed blocks are. One that does not fit either can no
- * longer be read. Notes that are out of date give a restarted server the same bytes or an error, as any loan does.
+ * A large range is a sealed cache that faults fill from a kept state (mappings/kept_states.h). When that is recalled,
+ * the whole range is loaded and pinned. If that does not fit, only the changed blocks are. One that does not fit either
+ * can no longer be read. Notes that are out of date give a restarted server the same bytes or an error.
  *
- * A range that is small, or cannot be lent, is a *copy*: it is loaded at once, and then needs no server. */
-#include "mappings/loans.h"
+ * A range that is small, or cannot be kept, is a *copy*: it is loaded at once, and then needs no server. */
+#include "mappings/kept_states.h"
 #include "mappings/paging/pager.h"
 
 #include <os/startup.h>
 
-#define LEAST_BYTES (8u << 20)    /* that are lent */
+#define LEAST_BYTES (8u << 20)    /* that are kept */
 #define SPARE_SHARE 8u            /* of the node's memory, which pinning leaves free */
 #define LINGER      (10 * SECOND) /* for which an unused copy awaits the next exec */
 
 struct private_map {
     struct cache_entry cache; /* its key is the inode */
-    uint64_t low, high;       /* `high` is at most the file's size. With a loan, `low` begins a block */
+    uint64_t low, high;       /* `high` is at most the file's size. With a kept state, `low` begins a block */
     bool is_loading;
     uint32_t user;               /* who asked for it first */
     struct holding place, bytes; /* none after a restart */
@@ -24,13 +24,13 @@ struct private_map {
     struct file *copied; /* a reference */
     uint32_t seen;       /* changes_of() when it was loaded */
     /* Of the others: */
-    struct loan loan;
+    struct kept_state kept;
     uint64_t volume;
     bool has_lost;
 };
 
 struct notes {
-    uint64_t volume, low, high; /* the loan follows */
+    uint64_t volume, low, high; /* the kept state follows */
 };
 
 struct cache_table private_maps;
@@ -87,14 +87,14 @@ static err_t furnish_copy(struct private_map *m, struct file *file)
     return load_copy(m);
 }
 
-/* ---- loans ---- */
+/* ---- kept states ---- */
 
 static err_t keep(struct private_map *m)
 {
     const struct notes notes = {m->volume, m->low, m->high};
     struct array saved = {0};
     array_add(&saved, SLICE_OF(notes));
-    loan_save(&m->loan, &saved);
+    kept_state_save(&m->kept, &saved);
     const err_t err = pager_keep(&m->cache, MAP_KIND_PRIVATE, array_slice(&saved), NULL);
     array_free(&saved);
     return err;
@@ -105,8 +105,8 @@ void private_resume(handle_t memory, struct slice saved)
     const struct notes *notes = saved.at;
     struct private_map *m = allocate(sizeof *m);
     *m = (struct private_map){.cache.is_kept = true, .volume = notes->volume, .low = notes->low, .high = notes->high};
-    loan_resume(&the_fs, slice_from(saved, sizeof *notes), &m->loan);
-    cache_table_add(&private_maps, &m->cache, memory, m->loan.state.inode.value->id);
+    kept_state_resume(&the_fs, slice_from(saved, sizeof *notes), &m->kept);
+    cache_table_add(&private_maps, &m->cache, memory, m->kept.state.inode.value->id);
 }
 
 static err_t supply_block(struct private_map *m, uint64_t start, bool pins)
@@ -115,7 +115,7 @@ static err_t supply_block(struct private_map *m, uint64_t start, bool pins)
     TRY(pager_open_volume(m->volume));
     const uint64_t bytes = smaller(m->high - start, CHUNK_BYTES);
     void *block = host_resize(NULL, bytes);
-    err_t err = loan_read(&m->loan, start, block, bytes);
+    err_t err = kept_state_read(&m->kept, start, block, bytes);
     if (!err)
         err = os_cache_supply(m->cache.memory, start, block, bytes, pins);
     release(block);
@@ -148,16 +148,16 @@ static err_t save_block(void *map, uint64_t start)
     return E_OK;
 }
 
-/* Without a quorum it keeps the loan, and is started again. */
+/* Without a quorum it keeps the kept state, and is started again. */
 static void load_task(void *map)
 {
     struct private_map *m = map;
-    const struct loan_holder holder = {m->low, m->high, has_room_for(m->high - m->low), save_block, m};
+    const struct kept_state_holder holder = {m->low, m->high, has_room_for(m->high - m->low), save_block, m};
     err_t err = pager_open_volume(m->volume);
     if (!err)
-        err = loan_yield(&m->loan, &holder);
+        err = kept_state_yield(&m->kept, &holder);
     if (err && err != E_IO)
-        loan_end(&m->loan);
+        kept_state_end(&m->kept);
     (void)keep(m);
     m->is_loading = false;
 }
@@ -180,18 +180,18 @@ err_t private_fault(const struct page_fault *fault)
 
 /* The first block is pinned, so that a loader which reads a program's header gets an error here, and no SIGBUS.
  * E_NOT_SUPPORTED: make a copy instead. */
-static err_t furnish_lent(struct private_map *m, struct file *file)
+static err_t furnish_kept(struct private_map *m, struct file *file)
 {
     handle_t memory;
     TRY(hold((struct holding){m->user, RESOURCE_LENT_MAPS, 1}, 2 * pager_files_max(), &m->place));
-    const err_t err = loan_begin(file, &m->loan);
+    const err_t err = kept_state_begin(file, &m->kept);
     if (err) {
-        m->loan = (struct loan){0}; /* it has been freed */
+        m->kept = (struct kept_state){0}; /* it has been freed */
         return err;
     }
-    m->volume = the_fs.ring->volume;
+    m->volume = the_fs.roster->volume;
     m->low -= m->low % CHUNK_BYTES;
-    m->high = smaller(m->high, m->loan.state.inode.fields.bytes);
+    m->high = smaller(m->high, m->kept.state.inode.fields.bytes);
     if (m->high <= m->low)
         return E_NOT_SUPPORTED;
     TRY(pager_start());
@@ -212,7 +212,7 @@ static void destroy(struct private_map *m)
         file_put(m->copied);
     holding_end(&the_fs, m->place);
     holding_end(&the_fs, m->bytes);
-    loan_free(&m->loan);
+    kept_state_free(&m->kept);
     release(m);
 }
 
@@ -220,8 +220,8 @@ static bool is_current(const struct private_map *m, const struct file *file)
 {
     if (m->copied)
         return m->seen == changes_of(file);
-    return m->loan.file == file && !file->commit_at && inode_has_contents_of(&m->loan.state.inode, &file->inode) &&
-           !loan_is_recalled(&m->loan) && !m->loan.detached.bytes;
+    return m->kept.file == file && !file->commit_at && inode_has_contents_of(&m->kept.state.inode, &file->inode) &&
+           !kept_state_is_recalled(&m->kept) && !m->kept.detached.bytes;
 }
 
 void private_tend(void *map, bool is_unused)
@@ -232,7 +232,7 @@ void private_tend(void *map, bool is_unused)
     const bool lingers = m->copied && host_now() < m->cache.used_ns + LINGER;
     if ((is_unused && !lingers) || (m->copied && !is_current(m, m->copied)))
         destroy(m);
-    else if (loan_is_recalled(&m->loan))
+    else if (kept_state_is_recalled(&m->kept))
         m->is_loading = task_start(load_task, m) == E_OK;
 }
 
@@ -249,14 +249,14 @@ void private_drop_unused(void)
         cache_table_sweep(&private_maps, host_now(), 0, drop_if_unused);
 }
 
-static err_t create(struct file *file, uint32_t user, uint64_t low, uint64_t high, bool is_lent,
+static err_t create(struct file *file, uint32_t user, uint64_t low, uint64_t high, bool is_kept,
                     struct private_map **created)
 {
     struct private_map *m = allocate(sizeof *m);
     *m = (struct private_map){.low = low, .high = high, .is_loading = true, .user = user};
     err_t err;
-    if (is_lent)
-        err = furnish_lent(m, file);
+    if (is_kept)
+        err = furnish_kept(m, file);
     else
         err = furnish_copy(m, file);
     m->is_loading = false;

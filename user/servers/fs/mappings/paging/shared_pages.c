@@ -220,7 +220,7 @@ err_t host_pages_create(struct file *file, struct host_pages **pages)
     if (!file)
         return E_OK;
     p->notes =
-        (struct notes){.volume = the_fs.ring->volume, .inode = file->id, .snapshot = file->inode.value->snapshot};
+        (struct notes){.volume = the_fs.roster->volume, .inode = file->id, .snapshot = file->inode.value->snapshot};
     cache_table_add(&shared_maps, &p->cache, memory, file->id);
     (void)pager_keep(&p->cache, MAP_KIND_SHARED, SLICE_OF(p->notes), &p->noted);
     return E_OK;

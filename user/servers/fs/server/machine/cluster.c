@@ -1,4 +1,4 @@
-/* What the file server asks of the kernel's cluster service: nodes, the ring, locks and its key. */
+/* What the file server asks of the kernel's cluster service: nodes, the roster, locks and its key. */
 #include "server/server.h"
 
 #include <abi/cluster.h>
@@ -11,7 +11,7 @@
 #include <os/shares.h>
 #include <stdlib.h>
 
-#define RING_KEY     ".shoal/fs/ring"
+#define ROSTER_KEY   ".shoal/fs/ring"
 #define ANY_REVISION UINT64_MAX
 #define SERVICE      os_startup_handle(STARTUP_CLUSTER), os_deadline_ms(5000)
 
@@ -98,40 +98,40 @@ err_t cluster_service_key(uint64_t *id, uint8_t key[32])
     return UNLOCKED(cluster_derive_key(SERVICE, *id, "fs", id, key, 32, &length));
 }
 
-static err_t get_large_ring(struct buffer **ring, uint64_t *revision)
+static err_t get_large_roster(struct buffer **roster, uint64_t *revision)
 {
     struct os_memory lent;
     uint32_t length;
     TRY(os_memory_create(IPC_LENT_MAX, 0, &lent));
-    const err_t err = UNLOCKED(cluster_get_large(SERVICE, RING_KEY, lent.handle, 0, IPC_LENT_MAX, revision, &length));
+    const err_t err = UNLOCKED(cluster_get_large(SERVICE, ROSTER_KEY, lent.handle, 0, IPC_LENT_MAX, revision, &length));
     if (!err)
-        *ring = buffer_join((struct slice){lent.at, length}, NO_BYTES);
+        *roster = buffer_join((struct slice){lent.at, length}, NO_BYTES);
     os_memory_destroy(&lent);
     return err;
 }
 
-err_t host_ring_get(struct fs *fs, struct buffer **ring, uint64_t *revision)
+err_t host_roster_get(struct fs *fs, struct buffer **roster, uint64_t *revision)
 {
     uint8_t value[CLUSTER_GET_VALUE_MAX];
     uint32_t length;
     TRY(learn_own_number());
-    const err_t err = UNLOCKED(cluster_get(SERVICE, RING_KEY, revision, value, sizeof value, &length));
+    const err_t err = UNLOCKED(cluster_get(SERVICE, ROSTER_KEY, revision, value, sizeof value, &length));
     if (!err)
-        *ring = buffer_join((struct slice){value, length}, NO_BYTES);
+        *roster = buffer_join((struct slice){value, length}, NO_BYTES);
     if (err != E_TOO_LONG)
         return err;
-    return get_large_ring(ring, revision);
+    return get_large_roster(roster, revision);
 }
 
-err_t host_ring_put(struct fs *fs, struct slice ring, uint64_t if_revision)
+err_t host_roster_put(struct fs *fs, struct slice roster, uint64_t if_revision)
 {
     struct os_memory lent;
-    if (ring.bytes <= CLUSTER_PUT_VALUE_MAX)
-        return UNLOCKED(cluster_put(SERVICE, if_revision, RING_KEY, ring.at, (uint32_t)ring.bytes, NULL));
-    TRY(os_memory_create(ring.bytes, 0, &lent));
-    memcpy(lent.at, ring.at, ring.bytes);
+    if (roster.bytes <= CLUSTER_PUT_VALUE_MAX)
+        return UNLOCKED(cluster_put(SERVICE, if_revision, ROSTER_KEY, roster.at, (uint32_t)roster.bytes, NULL));
+    TRY(os_memory_create(roster.bytes, 0, &lent));
+    memcpy(lent.at, roster.at, roster.bytes);
     const err_t err =
-        UNLOCKED(cluster_put_large(SERVICE, if_revision, 0, 0, RING_KEY, lent.handle, 0, ring.bytes, NULL, NULL));
+        UNLOCKED(cluster_put_large(SERVICE, if_revision, 0, 0, ROSTER_KEY, lent.handle, 0, roster.bytes, NULL, NULL));
     os_memory_destroy(&lent);
     return err;
 }

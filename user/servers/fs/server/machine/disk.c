@@ -1,4 +1,4 @@
-/* The data partitions. A node without one offers memory instead, which the ring uses only if no node has a disk.
+/* The data partitions. A node without one offers memory instead, which the roster uses only if no node has a disk.
  * A drive keeps its disk: by the serial number, or without one by its place in the node's list. */
 #include "server/server.h"
 

@@ -81,7 +81,7 @@ static err_t on_drain(struct request *r, const struct fs_drain_in *in, struct fs
 
 static err_t on_medium(struct request *r, const struct fs_medium_in *in, struct fs_medium_out *out)
 {
-    out->in_memory = the_fs.ring && the_fs.ring->in_memory;
+    out->in_memory = the_fs.roster && the_fs.roster->in_memory;
     return E_OK;
 }
 

@@ -114,9 +114,9 @@ static bool root_is_reachable(void)
 {
     struct array nodes = {0};
     uint32_t up = 0;
-    if (!the_fs.ring)
+    if (!the_fs.roster)
         return false;
-    struct placement placement = ring_place(the_fs.ring, ROOT_INODE);
+    struct placement placement = roster_place(the_fs.roster, ROOT_INODE);
     host_nodes(&the_fs, &nodes);
     EACH (const struct node_state, node, nodes) {
         for (uint32_t i = 0; i < placement.count; i++)

@@ -85,8 +85,8 @@ static err_t on_usage(struct request *r, const struct quotas_usage_in *in, struc
     struct array charges = {0}, rows = {0};
     *out = (struct quotas_usage_out){.rows = request_scratch(r)};
     err_t err = E_OK;
-    if (!the_fs.ring)
-        err = ring_refresh(&the_fs);
+    if (!the_fs.roster)
+        err = roster_refresh(&the_fs);
     if (err)
         return err == E_NOT_FOUND ? E_OK : E_IO;
     const uint32_t last = in->first < GROUP_ID_FIRST ? GROUP_ID_FIRST - 1 : GROUP_ID_LAST;

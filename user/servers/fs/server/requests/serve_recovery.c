@@ -57,7 +57,7 @@ static err_t read_inode(uint64_t id, struct inode *inode)
 static err_t on_volume(struct request *r, const struct recovery_volume_in *in, struct recovery_volume_out *out)
 {
     TRY(admit(in->authority));
-    out->volume = the_fs.ring->volume;
+    out->volume = the_fs.roster->volume;
     return E_OK;
 }
 
@@ -218,8 +218,8 @@ static err_t on_save(struct request *r, const struct recovery_save_in *in, struc
     struct opener *o;
     TRY(admit_on_file(r, in->authority, &o));
     struct file *file = o->file;
-    *saved =
-        (struct data_file){.volume = the_fs.ring->volume, .position = o->position, .flags = o->flags, .user = o->user};
+    *saved = (struct data_file){
+        .volume = the_fs.roster->volume, .position = o->position, .flags = o->flags, .user = o->user};
     mutex_lock(&file->mutex);
     const bool has_stores_left = o->flags & OPEN_WRITE && file_commit_both(file) != E_OK;
     mirror_describe(file, saved);

@@ -19,9 +19,9 @@ static err_t on_where_at(struct request *r, const struct replicas_where_at_in *i
 static err_t on_get_mirror(struct request *r, const struct replicas_get_mirror_in *in,
                            struct replicas_get_mirror_out *out)
 {
-    if (volume_open(&the_fs) || ring_refresh(&the_fs))
+    if (volume_open(&the_fs) || roster_refresh(&the_fs))
         return E_IO;
-    out->is_on = the_fs.ring->mirrors_disks;
+    out->is_on = the_fs.roster->mirrors_disks;
     return E_OK;
 }
 

@@ -16,10 +16,10 @@ static err_t on_keep(struct request *r, const struct snapshots_keep_in *in, stru
     return snapshot_keep(&the_fs, in->epoch, in->name);
 }
 
-/* The ring stays NULL if /data is unused. */
+/* The roster stays NULL if /data is unused. */
 static err_t refresh(void)
 {
-    const err_t err = ring_refresh(&the_fs);
+    const err_t err = roster_refresh(&the_fs);
     return !err || err == E_NOT_FOUND ? E_OK : E_IO;
 }
 
@@ -27,7 +27,7 @@ static err_t on_remove(struct request *r, const struct snapshots_remove_in *in, 
 {
     TRY(cluster_require(in->authority, CLUSTER_MAY_ADMIN));
     TRY(refresh());
-    const struct fs_snapshot *found = the_fs.ring ? ring_snapshot_named(the_fs.ring, in->name) : NULL;
+    const struct fs_snapshot *found = the_fs.roster ? roster_snapshot_named(the_fs.roster, in->name) : NULL;
     if (!found)
         return E_NOT_FOUND;
     return snapshot_remove(&the_fs, found->epoch);
@@ -38,9 +38,9 @@ static err_t on_list(struct request *r, const struct snapshots_list_in *in, stru
     struct array rows = {0};
     *out = (struct snapshots_list_out){.rows = request_scratch(r)};
     TRY(refresh());
-    if (!the_fs.ring)
+    if (!the_fs.roster)
         return E_OK;
-    const struct snapshots *all = &the_fs.ring->snapshots;
+    const struct snapshots *all = &the_fs.roster->snapshots;
     for (uint32_t i = 0; i < all->count && rows.bytes + sizeof all->at[i] <= SNAPSHOTS_LIST_ROWS_MAX; i++)
         if (all->at[i].epoch > in->after)
             array_add(&rows, SLICE_OF(all->at[i]));

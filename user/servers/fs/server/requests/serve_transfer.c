@@ -16,7 +16,7 @@ static err_t admit(handle_t authority)
 static err_t on_volume(struct request *r, const struct transfer_volume_in *in, struct transfer_volume_out *out)
 {
     TRY(admit(in->authority));
-    out->volume = the_fs.ring->volume;
+    out->volume = the_fs.roster->volume;
     return fs_last_id_range(&the_fs, &out->last_range);
 }
 

@@ -2,7 +2,7 @@
  *
  *     | 2 superblocks | write-ahead log | SQLite index, growing up ... chunk slots, growing down |
  *
- * It has one copy of its index. A bad page sets `corrupt`, and the ring then replaces the whole store. */
+ * It has one copy of its index. A bad page sets `corrupt`, and the roster then replaces the whole store. */
 #pragma once
 
 #include "store/store.h"
@@ -20,7 +20,7 @@ enum statement {
 };
 
 /* Release 0.2 ignores META_STATE, and may have changed the other two since it was written. */
-enum meta_key { META_TOTALS = 1, META_RING = 2, META_STATE = 3 };
+enum meta_key { META_TOTALS = 1, META_ROSTER = 2, META_STATE = 3 };
 
 struct PACKED store_totals {
     uint64_t slots, used_blocks, registers, chunks;

@@ -58,8 +58,8 @@ static err_t get_chunk(struct store *s, uint64_t id, struct listed *found, struc
 static err_t get(struct store *s, enum table table, uint64_t id, struct listed *found, struct buffer **record)
 {
     *found = (struct listed){.id = id};
-    if (table == TABLE_RING) {
-        *record = index_query(s, SQL_META_GET, META_RING);
+    if (table == TABLE_ROSTER) {
+        *record = index_query(s, SQL_META_GET, META_ROSTER);
         return *record ? E_OK : E_NOT_FOUND;
     }
     err_t err;
@@ -116,12 +116,12 @@ static err_t put_chunk(struct store *s, uint64_t id, struct slice record)
 
 static err_t put(struct store *s, enum table table, uint64_t id, struct slice record, enum room room)
 {
-    if (table != TABLE_RING) {
+    if (table != TABLE_ROSTER) {
         if (table == TABLE_REGISTERS)
             return put_register(s, id, record, room);
         return put_chunk(s, id, record);
     }
-    index_change(s, SQL_META_PUT, META_RING, record, 0);
+    index_change(s, SQL_META_PUT, META_ROSTER, record, 0);
     return E_OK;
 }
 
@@ -224,13 +224,13 @@ err_t format1_load(struct store *s, const uint8_t *blocks)
         smaller(s->v1->partition.index_bytes, space_index_used_end(s) - space_index_start(s));
     index_restart_log(s);
     index_get(s, SQL_META_GET, META_STATE, &s->state, sizeof s->state);
-    struct buffer *encoded = store_load_ring(s);
-    struct ring *ring = ring_decode(buffer_slice(encoded));
+    struct buffer *encoded = store_load_roster(s);
+    struct roster *roster = roster_decode(buffer_slice(encoded));
     s->state.floor = s->v1->totals.floor;
-    s->state.volume = ring ? ring->volume : 0;
-    s->state.epoch = ring ? ring->epoch : 0;
-    err_t err = encoded && !ring ? E_NOT_SUPPORTED : E_OK;
-    release(ring);
+    s->state.volume = roster ? roster->volume : 0;
+    s->state.epoch = roster ? roster->epoch : 0;
+    err_t err = encoded && !roster ? E_NOT_SUPPORTED : E_OK;
+    release(roster);
     buffer_drop(encoded);
     return s->failed ? E_IO : err;
 }

@@ -93,9 +93,9 @@ static err_t build(struct store *s)
     blocks_claim(v2, (struct run){v2->super.bitmap_first, bitmap_blocks(v2)});
     TRY(each_cell(s, TABLE_CHUNKS, copy_cell));
     TRY(each_cell(s, TABLE_REGISTERS, copy_cell));
-    struct buffer *ring = inline_cell(s, TABLE_RING, RING_ID);
-    if (ring)
-        TRY(copy_cell(s, TABLE_RING, ring));
+    struct buffer *roster = inline_cell(s, TABLE_ROSTER, ROSTER_ID);
+    if (roster)
+        TRY(copy_cell(s, TABLE_ROSTER, roster));
     blocks_release(v2, old_index);
     return s->failed ? E_IO : E_OK;
 }

@@ -1,5 +1,5 @@
-/* The ring: which stores hold an object in one epoch. Raft orders the epochs.
- * Only ring_refresh and ring_publish block. */
+/* The roster: which stores hold an object in one epoch. Raft orders the epochs.
+ * Only roster_refresh and roster_publish block. */
 #pragma once
 
 #include "host.h"
@@ -10,7 +10,7 @@
 #include <hashring/hashring.h>
 
 /* With more, some object would too often lose two replicas at once. Each busy store also writes its mark to Raft. */
-#define RING_HOSTS_MAX FS_STORES_MAX
+#define ROSTER_HOSTS_MAX FS_STORES_MAX
 
 _Static_assert(CLUSTER_NODES_MAX < HASHRING_HOSTS, "a node's number can be its host");
 
@@ -43,7 +43,7 @@ struct snapshots {
 };
 
 /* While `current` and `target` differ, data moves and every operation needs a majority of both. */
-struct ring {
+struct roster {
     uint64_t volume;
     uint32_t epoch;
     bool in_memory;     /* the current members have no disks */
@@ -58,16 +58,16 @@ struct placement {
     struct member replicas[PAXOS_ACCEPTORS_MAX];
 };
 
-struct buffer *ring_encode(const struct ring *ring);
-struct ring *ring_decode(struct slice bytes); /* NULL if malformed or of an unknown version */
-bool ring_changing(const struct ring *ring);
-bool ring_shares_nodes(const struct ring *ring); /* some member is not its node's first */
-bool ring_has_store(const struct ring *ring, uint64_t store);
-struct node_set ring_hosts(const struct ring *ring); /* the nodes of the current and the target members */
-struct placement ring_place(const struct ring *ring, uint64_t object);
-uint32_t ring_cut(const struct ring *ring); /* the epoch of the newest snapshot, or 0 */
-const struct fs_snapshot *ring_snapshot(const struct ring *ring, uint32_t epoch);
-const struct fs_snapshot *ring_snapshot_named(const struct ring *ring, const char *name);
+struct buffer *roster_encode(const struct roster *roster);
+struct roster *roster_decode(struct slice bytes); /* NULL if malformed or of an unknown version */
+bool roster_changing(const struct roster *roster);
+bool roster_shares_nodes(const struct roster *roster); /* some member is not its node's first */
+bool roster_has_store(const struct roster *roster, uint64_t store);
+struct node_set roster_hosts(const struct roster *roster); /* the nodes of the current and the target members */
+struct placement roster_place(const struct roster *roster, uint64_t object);
+uint32_t roster_cut(const struct roster *roster); /* the epoch of the newest snapshot, or 0 */
+const struct fs_snapshot *roster_snapshot(const struct roster *roster, uint32_t epoch);
+const struct fs_snapshot *roster_snapshot_named(const struct roster *roster, const char *name);
 
 bool members_equal(const struct members *a, const struct members *b);
 const struct member *members_find(const struct members *members, uint64_t store);
@@ -96,8 +96,8 @@ uint32_t members_overlap(const struct members *members, const bool marked[FS_MEM
 /* Whether the marked members may be a majority of some object's replicas. */
 bool members_have_majority(const struct members *members, const bool marked[FS_MEMBERS_MAX]);
 
-/* Adopts a newer epoch. A ring of another volume is adopted only if it is `authoritative`. */
-void ring_learn(struct fs *fs, struct slice bytes, bool authoritative);
-err_t ring_refresh(struct fs *fs);
+/* Adopts a newer epoch. A roster of another volume is adopted only if it is `authoritative`. */
+void roster_learn(struct fs *fs, struct slice bytes, bool authoritative);
+err_t roster_refresh(struct fs *fs);
 /* Commits `next` in Raft and adopts it. E_CONFLICT if its epoch is taken. */
-err_t ring_publish(struct fs *fs, const struct ring *next);
+err_t roster_publish(struct fs *fs, const struct roster *next);

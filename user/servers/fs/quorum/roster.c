@@ -1,28 +1,28 @@
-/* Encoding, lookup and distribution of the ring.
+/* Encoding, lookup and distribution of the roster.
  *
- * 1. An epoch has one ring: Raft's compare-and-swap commits it before anybody uses it.
- * 2. A server's epoch never falls, and a store serves one epoch only. All votes of a quorum are of the same ring.
+ * 1. An epoch has one roster: Raft's compare-and-swap commits it before anybody uses it.
+ * 2. A server's epoch never falls, and a store serves one epoch only. All votes of a quorum are of the same roster.
  * 3. The current members change only to a target that has all their data on a quorum (heal/plan.c). Until then every
  *    quorum is a majority of both. */
 #include "heal/heal.h"
 #include "quorum/lease.h"
 
-#define RING_VERSION        1u
-#define RING_WITH_SNAPSHOTS 2u /* the version from the first snapshot or schedule on */
-#define RING_WITH_DISKS     3u /* while ring_shares_nodes */
-#define RING_WITH_MIRRORS   4u /* while `mirrors_disks` is set */
+#define ROSTER_VERSION        1u
+#define ROSTER_WITH_SNAPSHOTS 2u /* the version from the first snapshot or schedule on */
+#define ROSTER_WITH_DISKS     3u /* while roster_shares_nodes */
+#define ROSTER_WITH_MIRRORS   4u /* while `mirrors_disks` is set */
 
 /* Followed by the current members, the target members, and from version 2 on a struct snapshots. */
-struct PACKED ring_header {
+struct PACKED roster_header {
     uint8_t version, in_memory;
     uint16_t current_count, target_count;
     uint32_t epoch;
     uint64_t volume;
 };
 
-_Static_assert(sizeof(struct ring_header) + sizeof(struct member[2][FS_MEMBERS_MAX]) + sizeof(struct snapshots) <=
+_Static_assert(sizeof(struct roster_header) + sizeof(struct member[2][FS_MEMBERS_MAX]) + sizeof(struct snapshots) <=
                    CHUNK_BYTES,
-               "a ring fits in a key, a record and a message");
+               "a roster fits in a key, a record and a message");
 
 static struct slice members_slice(const struct members *members)
 {
@@ -34,25 +34,25 @@ static size_t snapshots_bytes(const struct snapshots *all)
     return offsetof(struct snapshots, at) + all->count * sizeof *all->at;
 }
 
-static uint8_t version_of(const struct ring *ring)
+static uint8_t version_of(const struct roster *roster)
 {
-    if (ring->mirrors_disks)
-        return RING_WITH_MIRRORS;
-    if (ring_shares_nodes(ring))
-        return RING_WITH_DISKS;
-    return ring->snapshots.epochs ? RING_WITH_SNAPSHOTS : RING_VERSION;
+    if (roster->mirrors_disks)
+        return ROSTER_WITH_MIRRORS;
+    if (roster_shares_nodes(roster))
+        return ROSTER_WITH_DISKS;
+    return roster->snapshots.epochs ? ROSTER_WITH_SNAPSHOTS : ROSTER_VERSION;
 }
 
-struct buffer *ring_encode(const struct ring *ring)
+struct buffer *roster_encode(const struct roster *roster)
 {
-    struct ring_header header = {
-        version_of(ring), ring->in_memory, (uint16_t)ring->current.count, (uint16_t)ring->target.count,
-        ring->epoch,      ring->volume};
+    struct roster_header header = {
+        version_of(roster), roster->in_memory, (uint16_t)roster->current.count, (uint16_t)roster->target.count,
+        roster->epoch,      roster->volume};
     struct array body = {0};
-    array_add(&body, members_slice(&ring->current));
-    array_add(&body, members_slice(&ring->target));
-    if (header.version != RING_VERSION)
-        array_add(&body, (struct slice){&ring->snapshots, snapshots_bytes(&ring->snapshots)});
+    array_add(&body, members_slice(&roster->current));
+    array_add(&body, members_slice(&roster->target));
+    if (header.version != ROSTER_VERSION)
+        array_add(&body, (struct slice){&roster->snapshots, snapshots_bytes(&roster->snapshots)});
     struct buffer *whole = buffer_join(SLICE_OF(header), array_slice(&body));
     array_free(&body);
     return whole;
@@ -83,26 +83,27 @@ static bool decode_snapshots(struct snapshots *all, uint32_t version, struct sli
         if (all->at[i].epoch <= previous || all->at[i].kind > FS_SNAPSHOT_TEMPORARY ||
             all->at[i].name[FS_SNAPSHOT_NAME_MAX])
             return false;
-    return all->epochs > 0 || (version >= RING_WITH_DISKS && !all->count && !all->pending);
+    return all->epochs > 0 || (version >= ROSTER_WITH_DISKS && !all->count && !all->pending);
 }
 
-struct ring *ring_decode(struct slice bytes)
+struct roster *roster_decode(struct slice bytes)
 {
-    struct ring_header header;
-    if (!slice_get(bytes, &header, sizeof header) || !header.version || header.version > RING_WITH_MIRRORS)
+    struct roster_header header;
+    if (!slice_get(bytes, &header, sizeof header) || !header.version || header.version > ROSTER_WITH_MIRRORS)
         return NULL;
-    struct ring *ring = allocate(sizeof *ring);
-    ring->volume = header.volume;
-    ring->epoch = header.epoch;
-    ring->in_memory = header.in_memory;
-    ring->mirrors_disks = header.version == RING_WITH_MIRRORS;
+    struct roster *roster = allocate(sizeof *roster);
+    roster->volume = header.volume;
+    roster->epoch = header.epoch;
+    roster->in_memory = header.in_memory;
+    roster->mirrors_disks = header.version == ROSTER_WITH_MIRRORS;
     bytes = slice_from(bytes, sizeof header);
-    if (decode_members(&ring->current, header.current_count, &bytes) &&
-        decode_members(&ring->target, header.target_count, &bytes) &&
-        (header.version == RING_VERSION ? !bytes.bytes : decode_snapshots(&ring->snapshots, header.version, bytes)) &&
-        header.version == version_of(ring))
-        return ring;
-    release(ring);
+    if (decode_members(&roster->current, header.current_count, &bytes) &&
+        decode_members(&roster->target, header.target_count, &bytes) &&
+        (header.version == ROSTER_VERSION ? !bytes.bytes
+                                          : decode_snapshots(&roster->snapshots, header.version, bytes)) &&
+        header.version == version_of(roster))
+        return roster;
+    release(roster);
     return NULL;
 }
 
@@ -165,54 +166,54 @@ bool members_have_majority(const struct members *members, const bool marked[FS_M
     return 2 * members_overlap(members, marked) > members_replicas(members) - members_overlap(members, abandoned);
 }
 
-uint32_t ring_cut(const struct ring *ring)
+uint32_t roster_cut(const struct roster *roster)
 {
-    return ring->snapshots.count ? ring->snapshots.at[ring->snapshots.count - 1].epoch : 0;
+    return roster->snapshots.count ? roster->snapshots.at[roster->snapshots.count - 1].epoch : 0;
 }
 
-const struct fs_snapshot *ring_snapshot(const struct ring *ring, uint32_t epoch)
+const struct fs_snapshot *roster_snapshot(const struct roster *roster, uint32_t epoch)
 {
-    for (uint32_t i = 0; i < ring->snapshots.count; i++)
-        if (ring->snapshots.at[i].epoch == epoch)
-            return &ring->snapshots.at[i];
+    for (uint32_t i = 0; i < roster->snapshots.count; i++)
+        if (roster->snapshots.at[i].epoch == epoch)
+            return &roster->snapshots.at[i];
     return NULL;
 }
 
-const struct fs_snapshot *ring_snapshot_named(const struct ring *ring, const char *name)
+const struct fs_snapshot *roster_snapshot_named(const struct roster *roster, const char *name)
 {
-    for (uint32_t i = 0; i < ring->snapshots.count; i++)
-        if (strcmp(ring->snapshots.at[i].name, name) == 0)
-            return &ring->snapshots.at[i];
+    for (uint32_t i = 0; i < roster->snapshots.count; i++)
+        if (strcmp(roster->snapshots.at[i].name, name) == 0)
+            return &roster->snapshots.at[i];
     return NULL;
 }
 
-bool ring_changing(const struct ring *ring)
+bool roster_changing(const struct roster *roster)
 {
-    return !members_equal(&ring->current, &ring->target);
+    return !members_equal(&roster->current, &roster->target);
 }
 
-bool ring_shares_nodes(const struct ring *ring)
+bool roster_shares_nodes(const struct roster *roster)
 {
     bool shares = false;
-    for (uint32_t i = 0; i < ring->current.count; i++)
-        shares |= ring->current.at[i].position >= HASHRING_HOSTS;
-    for (uint32_t i = 0; i < ring->target.count; i++)
-        shares |= ring->target.at[i].position >= HASHRING_HOSTS;
+    for (uint32_t i = 0; i < roster->current.count; i++)
+        shares |= roster->current.at[i].position >= HASHRING_HOSTS;
+    for (uint32_t i = 0; i < roster->target.count; i++)
+        shares |= roster->target.at[i].position >= HASHRING_HOSTS;
     return shares;
 }
 
-bool ring_has_store(const struct ring *ring, uint64_t store)
+bool roster_has_store(const struct roster *roster, uint64_t store)
 {
-    return members_find(&ring->current, store) || members_find(&ring->target, store);
+    return members_find(&roster->current, store) || members_find(&roster->target, store);
 }
 
-struct node_set ring_hosts(const struct ring *ring)
+struct node_set roster_hosts(const struct roster *roster)
 {
     struct node_set hosts = {0};
-    for (uint32_t i = 0; i < ring->current.count; i++)
-        node_set_add(&hosts, ring->current.at[i].node);
-    for (uint32_t i = 0; i < ring->target.count; i++)
-        node_set_add(&hosts, ring->target.at[i].node);
+    for (uint32_t i = 0; i < roster->current.count; i++)
+        node_set_add(&hosts, roster->current.at[i].node);
+    for (uint32_t i = 0; i < roster->target.count; i++)
+        node_set_add(&hosts, roster->target.at[i].node);
     return hosts;
 }
 
@@ -234,39 +235,39 @@ static uint32_t add_replicas(struct placement *placement, const struct members *
     return mask;
 }
 
-struct placement ring_place(const struct ring *ring, uint64_t object)
+struct placement roster_place(const struct roster *roster, uint64_t object)
 {
-    struct placement placement = {.epoch = ring->epoch};
-    uint32_t current = add_replicas(&placement, &ring->current, object);
-    uint32_t target = ring_changing(ring) ? add_replicas(&placement, &ring->target, object) : current;
+    struct placement placement = {.epoch = roster->epoch};
+    uint32_t current = add_replicas(&placement, &roster->current, object);
+    uint32_t target = roster_changing(roster) ? add_replicas(&placement, &roster->target, object) : current;
     placement.config = (struct paxos_config){current, target};
     return placement;
 }
 
-static bool may_have_dropped_snapshots(const struct ring *old, const struct ring *ring)
+static bool may_have_dropped_snapshots(const struct roster *old, const struct roster *roster)
 {
     if (!old || !old->snapshots.epochs)
-        return ring->snapshots.epochs > 0;
-    return ring->snapshots.count < old->snapshots.count || ring->snapshots.epochs > old->snapshots.epochs + 1;
+        return roster->snapshots.epochs > 0;
+    return roster->snapshots.count < old->snapshots.count || roster->snapshots.epochs > old->snapshots.epochs + 1;
 }
 
-void ring_learn(struct fs *fs, struct slice bytes, bool authoritative)
+void roster_learn(struct fs *fs, struct slice bytes, bool authoritative)
 {
-    struct ring_header header;
-    struct ring *old = fs->ring;
+    struct roster_header header;
+    struct roster *old = fs->roster;
     if (!slice_get(bytes, &header, sizeof header) ||
         !(old && old->volume == header.volume ? header.epoch > old->epoch : authoritative))
         return;
-    struct ring *ring = ring_decode(bytes);
-    if (!ring)
+    struct roster *roster = roster_decode(bytes);
+    if (!roster)
         return;
-    fs->ring = ring;
+    fs->roster = roster;
     lease_end_if_unavailable(fs);
     sweep_request(fs, SWEEP_CATCH_UP);
     manager_request_review(fs);
     if (!old)
         fs_start_tasks(fs);
-    if (may_have_dropped_snapshots(old, ring))
+    if (may_have_dropped_snapshots(old, roster))
         fs_release_versions(fs);
     host_wake(&fs->snapshots.changed);
     release(old);
@@ -275,34 +276,34 @@ void ring_learn(struct fs *fs, struct slice bytes, bool authoritative)
 static err_t fetch(struct fs *fs, uint64_t *revision)
 {
     struct buffer *bytes;
-    TRY(host_ring_get(fs, &bytes, revision));
-    ring_learn(fs, buffer_slice(bytes), true);
+    TRY(host_roster_get(fs, &bytes, revision));
+    roster_learn(fs, buffer_slice(bytes), true);
     buffer_drop(bytes);
-    return fs->ring ? E_OK : E_NOT_SUPPORTED;
+    return fs->roster ? E_OK : E_NOT_SUPPORTED;
 }
 
-err_t ring_refresh(struct fs *fs)
+err_t roster_refresh(struct fs *fs)
 {
     uint64_t revision;
     return fetch(fs, &revision);
 }
 
-err_t ring_publish(struct fs *fs, const struct ring *next)
+err_t roster_publish(struct fs *fs, const struct roster *next)
 {
     uint64_t revision = 0;
     err_t err = fetch(fs, &revision);
     if (err && err != E_NOT_FOUND)
         return err;
-    if (fs->ring && (fs->ring->volume != next->volume || fs->ring->epoch >= next->epoch))
+    if (fs->roster && (fs->roster->volume != next->volume || fs->roster->epoch >= next->epoch))
         return E_CONFLICT;
     ASSERT(next->current.count && next->target.count);
-    struct buffer *bytes = ring_encode(next);
-    err = host_ring_put(fs, buffer_slice(bytes), revision);
+    struct buffer *bytes = roster_encode(next);
+    err = host_roster_put(fs, buffer_slice(bytes), revision);
     if (!err) {
-        ring_learn(fs, buffer_slice(bytes), true);
+        roster_learn(fs, buffer_slice(bytes), true);
         for (uint32_t i = 0; i < next->target.count; i++)
             if (members_on_node(&next->target, next->target.at[i].node) == &next->target.at[i])
-                rpc_notify(fs, next->target.at[i].node, (struct rpc_header){.op = RPC_RING}, bytes);
+                rpc_notify(fs, next->target.at[i].node, (struct rpc_header){.op = RPC_ROSTER}, bytes);
     }
     buffer_drop(bytes);
     return err;

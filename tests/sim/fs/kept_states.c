@@ -1,13 +1,13 @@
-/* Loans: one case for each way in which chunks are deleted. */
-#include "mappings/loans.h"
+/* Kept states: one case for each way in which chunks are deleted. */
+#include "mappings/kept_states.h"
 #include "sim.h"
 
 #define WRITER 1u
 #define HOLDER 2u
 #define BYTES  (3 * CHUNK_BYTES) /* of data at the file's start */
 
-static struct loan loan;
-static uint64_t lent_seed;
+static struct kept_state kept;
+static uint64_t kept_seed;
 
 static void overwrite(uint64_t seed, uint32_t flags)
 {
@@ -23,13 +23,13 @@ static err_t begin_case(void)
     OK(opener_write(&writer, TREE_ROOTS * CHUNK_BYTES, pattern(0, CHUNK_BYTES), NO_ORIGIN));
     OK(opener_close(&writer));
     OK(opener_open(on(HOLDER), "file", OPEN_READ, 0, NO_FENCE, &holder));
-    overwrite(++lent_seed, 0);
+    overwrite(++kept_seed, 0);
     mutex_lock(&holder.file->mutex);
-    const err_t err = loan_begin(holder.file, &loan);
+    const err_t err = kept_state_begin(holder.file, &kept);
     mutex_unlock(&holder.file->mutex);
     OK(opener_close(&holder));
     pause_for(SECOND);
-    EXPECT(!loan_is_recalled(&loan));
+    EXPECT(!kept_state_is_recalled(&kept));
     return err;
 }
 
@@ -37,10 +37,10 @@ static void end_case(bool is_recalled)
 {
     static uint8_t found[BYTES];
     pause_for(2 * PATIENCE);
-    EXPECT(loan_is_recalled(&loan) == is_recalled);
-    OK(loan_read(&loan, 0, found, BYTES));
-    EXPECT(slices_equal(SLICE_OF(found), pattern(lent_seed, BYTES)));
-    loan_free(&loan);
+    EXPECT(kept_state_is_recalled(&kept) == is_recalled);
+    OK(kept_state_read(&kept, 0, found, BYTES));
+    EXPECT(slices_equal(SLICE_OF(found), pattern(kept_seed, BYTES)));
+    kept_state_free(&kept);
 }
 
 static uint64_t stored_chunks(void)
@@ -65,7 +65,7 @@ static void check_collector(void)
     OK(begin_case());
     overwrite(100, 0);
     struct inode inode;
-    OK(inode_read(on(WRITER), loan.file->id, &inode));
+    OK(inode_read(on(WRITER), kept.file->id, &inode));
     inode.fields.generation++; /* as by a collection before the file was opened */
     OK(inode_swap(on(WRITER), &inode, UNSEEN, NULL));
     value_drop(inode.value);
@@ -89,17 +89,17 @@ static uint64_t silence_holder(uint32_t from, const struct envelope *envelope)
     return from == HOLDER ? DEADLINE_NEVER : 0;
 }
 
-/* The holder's node stays up, but its server is silent and has no loan. */
+/* The holder's node stays up, but its server is silent and has no kept state. */
 static void restart_around(void (*change)(void), uint64_t duration)
 {
     struct array saved = {0};
-    loan_save(&loan, &saved);
-    loan_free(&loan);
+    kept_state_save(&kept, &saved);
+    kept_state_free(&kept);
     world.delay_of = silence_holder;
     if (change)
         change();
     pause_for(duration);
-    loan_resume(on(HOLDER), array_slice(&saved), &loan);
+    kept_state_resume(on(HOLDER), array_slice(&saved), &kept);
     world.delay_of = NULL;
     array_free(&saved);
 }
@@ -124,13 +124,13 @@ static void check_restarts(void)
     end_case(false);
     OK(begin_case());
     restart_around(remove_file, 2 * RESTART_PATIENCE);
-    EXPECT_ERROR(inode_read(on(WRITER), loan.file->id, &(struct inode){0}), E_GONE);
-    loan_free(&loan);
+    EXPECT_ERROR(inode_read(on(WRITER), kept.file->id, &(struct inode){0}), E_GONE);
+    kept_state_free(&kept);
 }
 
 static err_t save_block(void *copy, uint64_t offset)
 {
-    return loan_read(&loan, offset, (uint8_t *)copy + offset, CHUNK_BYTES);
+    return kept_state_read(&kept, offset, (uint8_t *)copy + offset, CHUNK_BYTES);
 }
 
 static void write_at(uint64_t offset, size_t bytes)
@@ -150,20 +150,20 @@ static void check_yield(void)
     write_at(0, CHUNK_BYTES);
     write_at(CHUNK_BYTES + 5, 10);
     for (uint32_t i = 0; i < 30; i++) {
-        OK(loan_yield(&loan, &(struct loan_holder){0, BYTES, false, save_block, copy}));
-        EXPECT(!loan_is_recalled(&loan));
+        OK(kept_state_yield(&kept, &(struct kept_state_holder){0, BYTES, false, save_block, copy}));
+        EXPECT(!kept_state_is_recalled(&kept));
         write_at(0, CHUNK_BYTES);
         pause_for(SECOND);
     }
     EXPECT(stored_chunks() < before + 30);
     restart_around(NULL, 0);
     OK(save_block(copy, 2 * CHUNK_BYTES));
-    EXPECT(slices_equal(SLICE_OF(copy), pattern(lent_seed, BYTES)));
+    EXPECT(slices_equal(SLICE_OF(copy), pattern(kept_seed, BYTES)));
     EXPECT_ERROR(save_block(copy, 0), E_GONE);
-    loan_free(&loan);
+    kept_state_free(&kept);
 }
 
-void scenario_loans(void)
+void scenario_kept_states(void)
 {
     world.level = LEVEL_READ_LEASES - 1;
     start_cluster(3, 24 << 20, false);
