@@ -1,6 +1,10 @@
 /* A page fault or a call for a task found no memory: the largest program below the exhausted Budget ends. If the node
  * itself is exhausted, tasks within their reservation and small programs of sessions go last, and a task counts and
- * ends as a whole. */
+ * ends as a whole.
+ *
+ * A task counts by its use above its reservation, and ends with EXIT_MEMORY_NODE. A system call for a running task,
+ * such as fork, is treated like a page fault, so that the task does not fail by itself. Only mlock and single requests
+ * of 1 MiB or more get an error. */
 #include <kernel/process.h>
 #include <kernel/sched.h>
 

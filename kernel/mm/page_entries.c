@@ -12,7 +12,9 @@
  *
  * Whenever the kernel lock is dropped, own_pages and cow_pages count the entries of their kinds, and no CPU has a
  * translation to a freed page. Only vm_user_fault() drops it here. Functions for ranges return, and their callers do.
- */
+ *
+ * A huge page keeps its page table in reserve, so splitting it cannot fail. Memory is not compacted: without a free
+ * block, pages stay small. If a limit lies between parent and child, as when a server forks, they share no page. */
 #include <abi/page_policy.h>
 #include <base/mem.h>
 #include <kernel/debug.h>

@@ -13,7 +13,7 @@ import shutil
 import subprocess
 import sys
 
-NOT_LIVE, NOT_CORRECT, BROKEN = 128, 129, 127  # exit statuses, docs/internals/consensus.md
+NOT_LIVE, NOT_CORRECT, BROKEN = 128, 129, 127  # exit statuses, docs/internals/simulator.md
 COPIED = ["abi", "lib", "tests/sim", "tests/host/include", "tests/host/link", "tools/linear", "user/servers/logstore",
           "user/servers/fs"]
 

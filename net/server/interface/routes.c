@@ -2,7 +2,10 @@
  *
  * The longest matching prefix wins. Among equal ones the link's own networks go first, and then the order of the list
  * counts. A router of 0.0.0.0 means that the network is on the link. Every router is taken to be on the link, also if
- * it is outside the subnet. A packet that matches nothing goes to the gateway. */
+ * it is outside the subnet. A packet that matches nothing goes to the gateway.
+ *
+ * A default route in option 121 replaces the router of option 3. If the list has none, the node keeps that router,
+ * although RFC 3442 says to ignore it. Release 0.5 used it, and an upgrade must not make a node unreachable. */
 #include "floating.h"
 
 #include <os/log.h>

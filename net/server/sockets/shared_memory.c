@@ -1,5 +1,7 @@
 /* Memory for views and rings. A program can keep it mapped after the server has released it, so each kind has a Budget
- * of its own. When that is used up, sockets work by messages. */
+ * of its own. When that is used up, sockets work by messages.
+ *
+ * Of the heap's limit, rings within the node take at most 1/16, feeds 1/32 and views 1/64. */
 #include "socket.h"
 
 #include <abi/paging.h>

@@ -1,4 +1,8 @@
-/* The server's side of abi/socket_view.h. Withdrawing changes no socket, so lwIP's callbacks may do it. */
+/* The server's side of abi/socket_view.h. Withdrawing changes no socket, so lwIP's callbacks may do it.
+ *
+ * MPI libraries poll listeners, UDP sockets and silent connections in a loop, and those never get a ring. So a socket
+ * gets a view after many non-blocking calls in about a second. The view ends with a ring, another process's view or a
+ * nearly full heap. Edge-triggered and one-shot events still take a message. */
 #include "socket.h"
 
 #include <os/watch_view.h>

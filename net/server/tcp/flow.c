@@ -2,7 +2,9 @@
  *   - A flow is made before the SYN is sent, and freed with its pcb. lwIP sends the handshake and in TIME-WAIT.
  *   - In between, tcp_output only marks the flow as due. flows_send runs after each batch of input, so one
  *     acknowledgement covers the batch.
- *   - Flows that find the NIC busy take turns, a frame each. Their acknowledgements do not wait. */
+ *   - Flows that find the NIC busy take turns, a frame each. Their acknowledgements do not wait.
+ *
+ * Bulk data enters the driver's ring only while that is less than half full, so other frames always find space. */
 #include "state.h"
 
 #include <base/assert.h>

@@ -1,6 +1,9 @@
 /* `image build`: runs a command as root in a new layer, and saves the result as an image.
  *
- * Only the command's process enters the layer. This one keeps the caller's ids and paths, and writes to the store. */
+ * Only the command's process enters the layer. This one keeps the caller's ids and paths, and writes to the store.
+ *
+ * A member of one group could forge the hash of another group's image, so the image server refuses a hash that two of
+ * the user's groups have. Each build has a random UUID, and so a hash of its own. */
 #include "saving.h"
 
 #include <cli/exec.h>

@@ -1,7 +1,11 @@
 /* The pages of checkpoints. A page is stored once, however many images or places have it, and is known by its hash.
  *
  * The hash is NH, as in UMAC, on 64-bit words. With a random key, two different pages have the same one with a
- * probability of 2^-64. It is also the page's checksum. Images store it, so it is part of their format. */
+ * probability of 2^-64. It is also the page's checksum. Images store it, so it is part of their format.
+ *
+ * A checkpoint refers to the pages of up to 31 earlier ones, and stops using a file of which less than a quarter is
+ * live. Reused pages are read back, and stored again if their file is damaged. A task that leaves has all of them
+ * checked, and a periodic checkpoint a different eighth each time. */
 #include <abi/paging.h>
 #include <base/assert.h>
 #include <base/sha256.h>

@@ -15,7 +15,10 @@
  *   - The final capture, the task's clock, its output and the start of its next journal all belong to one freeze.
  *   - A task that is to leave stays frozen from then on. In particular it gets no slice, whose stop would end by
  * itself.
- *   - Only a direct move throttles the task. */
+ *   - Only a direct move throttles the task.
+ *
+ * The kernel thaws a throttled task unless the mover keeps renewing its slices, so a mover that blocks or dies cannot
+ * leave it throttled. */
 #include <abi/file_ids.h>
 #include <abi/roles.h>
 #include <base/assert.h>

@@ -1,4 +1,6 @@
-/* Reads and writes GUID partition tables. Every field from the disk is checked before it is used. */
+/* Reads and writes GUID partition tables. Every field from the disk is checked before it is used.
+ *
+ * If the primary table is damaged, the backup is read. The primary is not repaired. */
 #include "gpt.h"
 
 #include <base/try.h>

@@ -1,4 +1,8 @@
-/* Recognises, checks and partitions a disk. tools/shoalcluster/gpt.py has the same layout. */
+/* Recognises, checks and partitions a disk. tools/shoalcluster/gpt.py has the same layout.
+ *
+ * Partitioning writes a mark to sector 0, then both tables, then the protective MBR, with a flush after each. After a
+ * power cut, the mark shows that the partial tables are Shoal's. Attribute bit 48 of the log partition means that the
+ * rest of the disk is still being checked. */
 #include "volume.h"
 
 #include "signature.h"

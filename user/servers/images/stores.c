@@ -1,6 +1,9 @@
 /* Creates stores for accounts and groups, and deletes the unfinished images of writers that have ended.
  *
- * Every node that has used an image looks for those, because a writer may have ended with its node. */
+ * Every node that has used an image looks for those, because a writer may have ended with its node.
+ *
+ * An unfinished image has a name, because a file without one would outlast a lost node until the next audit of /data.
+ */
 #include "server.h"
 
 #include <os/thread.h>

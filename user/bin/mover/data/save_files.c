@@ -1,7 +1,10 @@
 /* Saves a task's open files in /data, with their locks and shared mappings.
  *
  * A checkpoint has a hidden link to each in its directory NUMBER.open, so no other program's removal takes one away. If
- * the task is to leave, its locks stay in force for as long as the directory NUMBER.locks exists. */
+ * the task is to leave, its locks stay in force for as long as the directory NUMBER.locks exists.
+ *
+ * A periodic checkpoint keeps no lock in force. The inode only counts how often exclusive locks on the saved ranges
+ * pass to another program. If any has passed, a restore after a loss gives up. */
 #include <abi/roles.h>
 
 #include "data.h"

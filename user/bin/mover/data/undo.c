@@ -4,7 +4,10 @@
  * Invariants, which hold whatever the journals contain:
  *   - Nothing is copied before the space is checked and the files are guarded.
  *   - Nothing is changed before the copies and the record CHANGE_UNDOING are durable.
- *   - A pending file has a claim to go back to, and a pending chain has a name that exists. */
+ *   - A pending file has a claim to go back to, and a pending chain has a name that exists.
+ *
+ * Its copies must fit in seven eighths of the free space. A new file that another program has opened since the check is
+ * moved back. */
 #include <abi/roles.h>
 #include <abi/xattr.h>
 #include <base/assert.h>

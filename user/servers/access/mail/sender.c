@@ -2,7 +2,9 @@
  * what is due over one connection, and waits for a change.
  *
  * A notice is deleted only after the relay has taken or refused its mail. So a sender that is lost in between causes a
- * duplicate, and so do two senders during a change of the leader. Nothing else needs them to exclude each other. */
+ * duplicate, and so do two senders during a change of the leader. Nothing else needs them to exclude each other.
+ *
+ * The sender is part of /bin/access, so that the image holds OpenSSL once. */
 #include "sender.h"
 #include "access.h"
 #include "listener/review.h"

@@ -1,4 +1,7 @@
-/* The dialogue with the relay; smtp.h has the rules. */
+/* The dialogue with the relay; smtp.h has the rules.
+ *
+ * No library serves here. libESMTP 1.1 has no TLS without STARTTLS, and checks a certificate only against the name that
+ * DNS returns. libcurl is not in the image. */
 #include "smtp.h"
 
 #include <base/assert.h>

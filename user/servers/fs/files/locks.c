@@ -6,7 +6,9 @@
  *
  * While a task waits in a checkpoint, the inode has *parked* copies of its locks. They bind all but that task, for as
  * long as the inode exists that they name in place of a grant. An undo parks *guards* on the whole of each file that it
- * touches. Two undos can guard one file, since at most one of them may change it. */
+ * touches. Two undos can guard one file, since at most one of them may change it.
+ *
+ * The server takes these locks with CLUSTER_FOR_CLIENTS, so the kernel does not freeze it and its replicas. */
 #include "accounts/holdings.h"
 #include "mappings/mapped.h"
 #include "quorum/handover.h"

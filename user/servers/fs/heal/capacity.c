@@ -1,4 +1,7 @@
-/* Estimates whether the stores have room for a change of the roster. */
+/* Estimates whether the stores have room for a change of the roster.
+ *
+ * It places sample ids before and after the change, and scales the share that each store gains by the bytes in use.
+ * store/free_space.c decides whether that fits. */
 #include "heal/heal.h"
 
 #define SAMPLES 2048u /* object ids */

@@ -3,7 +3,10 @@
  *   - its store has left the roster, which it does only once the others have all replicas; or
  *   - no store can take its place, and the others are a majority that is up, is not drained and has everything; or
  *   - its store is down or lost already, and /data has a quorum without it.
- * The answer changes nothing: the manager moves the data of drained nodes. */
+ * The answer changes nothing: the manager moves the data of drained nodes.
+ *
+ * The key .shoal/fs/keep/NODE marks a node that will return. It holds the node's boot id, and counts while the node is
+ * drained or has not restarted. */
 #include "heal/heal.h"
 
 #include <base/format.h>

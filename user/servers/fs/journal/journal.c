@@ -1,4 +1,11 @@
-/* The table of journals, their files, and their space. */
+/* The table of journals, their files, and their space.
+ *
+ * A task's journals are *abandoned* by truncating them and deleting what they keep. That happens in these cases:
+ * - A record finds no space.
+ * - Less than an eighth of /data is free, and the journals keep more than is left.
+ * - Other programs keep changing a file or name while the task's change is being recorded.
+ * - Two programs map a file writable.
+ * - A task with `--undo never` makes its first change. */
 #include "journal/journal.h"
 #include "accounts/reserve.h"
 #include "files/file.h"

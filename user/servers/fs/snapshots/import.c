@@ -4,7 +4,10 @@
  * 2. An inode and its first entry are one transaction. The collector would otherwise take the link of a failed try for
  *    garbage, and drop that of the next.
  * 3. For the same reason, the caller gives each place of an inode another link id.
- * 4. Only the caller changes the directories, and it moves none into itself. */
+ * 4. Only the caller changes the directories, and it moves none into itself.
+ *
+ * A repeated restore uses the same ids again, so the reaper and the collector check once more before they delete a
+ * restored link or chunk. */
 #include "files/file.h"
 #include "files/names/links.h"
 #include "files/names/paths.h"

@@ -1,4 +1,6 @@
-/* Grants and recalls read leases for all stores of this node. quorum/read_leases.c has the rules. */
+/* Grants and recalls read leases for all stores of this node. quorum/read_leases.c has the rules.
+ *
+ * A node whose leases outgrow their part of its memory recalls all those of the largest holders. */
 #include "fs.h"
 
 #define SETS_SHARE  32u /* of the server's memory */

@@ -5,7 +5,10 @@
  * answer that reports no failure wins. Nothing is sent twice, because the client repeats its query.
  *
  * Each attempt has a channel of its own. A shared one would drop a server's answer once it has asked the next server,
- * and would shorten its timeout to 250 ms after a few fast answers. */
+ * and would shorten its timeout to 250 ms after a few fast answers.
+ *
+ * c-ares decodes each query and encodes it again, so a query with a TSIG signature must go directly to its server. An
+ * answer passes unchanged, except for its id. */
 #include "dns.h"
 
 #include <ares.h>

@@ -6,7 +6,9 @@
  *   - An upload that opens during a removal may still find that file. If its submission names the file, the call is
  *     dropped. The client then connects again and stores the file. No other removal begins while that upload is open.
  *
- * `uploads.lock` is never held across a call that blocks. */
+ * `uploads.lock` is never held across a call that blocks.
+ *
+ * A failed job in the history still uses its inputs, since `job retry` needs them. Nothing is removed by its age. */
 #include <base/assert.h>
 #include <errno.h>
 #include <images/store.h>

@@ -1,5 +1,8 @@
 /* Reads of a file that has a Memory. The server decides which bytes a read gets, and the reader copies them in its own
- * time. Before bytes below the file's end change, or the file leaves its Memory, mapping.c recalls the grants. */
+ * time. Before bytes below the file's end change, or the file leaves its Memory, mapping.c recalls the grants.
+ *
+ * A read at a given offset gets a standing grant, unless the file is watched. The server itself copies for readers on
+ * other nodes, and for programs of release 0.4 or earlier. */
 #include "events/events.h"
 #include "files/files.h"
 #include "memory.h"

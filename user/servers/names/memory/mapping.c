@@ -4,7 +4,11 @@
  *   - shared: given out for MAP_SHARED. Every change to the file shows in it.
  *   - not shared: given out for private mappings and program text, which must not change. If anybody still uses it,
  *     the file continues in a copy before it changes or is shared. A clone is such a user, and has no pages in its
- *     quota until it has a copy of its own. */
+ *     quota until it has a copy of its own.
+ *
+ * A large file stays in the pool if large files have half of the entries for mapped files, or if 1/32 of /tmp is free
+ * space between small files. When only that space is left, a growing file returns to the pool. If it is mapped or
+ * larger than that space, it finds the file system full. */
 #include "files/files.h"
 #include "paths/paths.h"
 #include "private.h"

@@ -1,4 +1,8 @@
-/* Decides when a pipe gets a ring, and takes its bytes back. Rules 4 and 5 of pipes.h apply. */
+/* Decides when a pipe gets a ring, and takes its bytes back. Rules 4 and 5 of pipes.h apply.
+ *
+ * - A ring also closes when an end has waited for several seconds. Each further ring needs more undisturbed calls.
+ * - A program of release 0.5 has a ring only while both ends use blocking calls.
+ * - Rings use at most 1/32 of the memory for /tmp, and reserve as much again for the return of their bytes. */
 #include "files/files.h"
 #include "memory/memory.h"
 #include "private.h"

@@ -1,5 +1,7 @@
 /* The back end for user/lib/vfs. The walk runs as the admin role, so its own checks refuse nothing. Each step asks the
- * server instead, or uses an answer that the server has given to this user. */
+ * server instead, or uses an answer that the server has given to this user.
+ *
+ * A call carries at most 16 groups. The file's group is among them if the user has it. */
 #include <stdlib.h>
 #include <string.h>
 

@@ -2,7 +2,8 @@
  *
  * - A shared mapping gets the Memory that also serves reads, so mappings, reads and writes on this node agree at once.
  * - Programs and private mappings get a sealed Memory, one for each version of the file.
- * - A Memory that was handed out is in the table, and counts as a use of its node until nothing maps it. */
+ * - A Memory that was handed out is in the table, and counts as a use of its node until nothing maps it.
+ * - Stores become writes of whole pages at msync, munmap, fsync and exit, and every 5 s. */
 #include <base/compare.h>
 #include <os/pager.h>
 #include <os/startup.h>

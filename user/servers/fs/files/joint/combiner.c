@@ -1,4 +1,7 @@
-/* Collects the offers for a file, decides when to commit them, and answers them. joint.h has the rules. */
+/* Collects the offers for a file, decides when to commit them, and answers them. joint.h has the rules.
+ *
+ * The combiner waits for offers as a node waits for syncs (files/gathering.h). Locks, mapped files and the writes of
+ * movable tasks make no offers, and take turns instead. */
 #include "files/joint/joint.h"
 #include "heal/heal.h"
 #include "quorum/handover.h"

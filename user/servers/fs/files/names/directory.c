@@ -1,4 +1,7 @@
-/* Looks up, changes, splits, merges and lists directory shards. */
+/* Looks up, changes, splits, merges and lists directory shards.
+ *
+ * A directory's link count is not stored. It is counted in the inode or its eight shards, and is 1 if those have split
+ * again. */
 #include "files/names/directory.h"
 #include "files/names/birth.h"
 #include "heal/heal.h"

@@ -1,4 +1,7 @@
-/* A task's own files: its scratch directory, and its line of --each. */
+/* A task's own files: its scratch directory, and its line of --each.
+ *
+ * The job server has the admin role, and a task's owner can put links into the scratch directory. So the server fills
+ * the directory before it gives it away, and takes it back before it removes it. */
 #include <errno.h>
 #include <idl/names.h>
 #include <idl/scratch.h>
