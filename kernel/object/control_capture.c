@@ -248,13 +248,10 @@ err_t control_CAPTURE_REGION(struct control *c)
 {
     struct process *p;
     struct captured_region out;
-    err_t err = living_process(c, &p);
-    const struct region *r = err == E_OK ? region_above(p, c->b) : NULL;
-    if (!r) {
-        if (err)
-            return err;
+    TRY(living_process(c, &p));
+    const struct region *r = region_above(p, c->b);
+    if (!r)
         return E_NOT_FOUND;
-    }
     __builtin_memset(&out, 0, sizeof out);
     out.start = r->start;
     out.end = r->end;
@@ -264,7 +261,7 @@ err_t control_CAPTURE_REGION(struct control *c)
     out.pinned = r->pinned;
     if (r->memory)
         describe(&r->memory->object, NULL, &out.memory);
-    err = copy_to_user(c->c, &out, sizeof out);
+    err_t err = copy_to_user(c->c, &out, sizeof out);
     if (err || !c->d || !r->memory)
         return err;
     return control_return_copy(c, &r->memory->object, NULL, object_rights(OBJECT_MEMORY));

@@ -1,6 +1,13 @@
-/* The choice of voters. The node server runs it, and the kernel does not link it. */
+/* The choice of voters. The node server runs it, and the kernel does not link it.
+ *
+ * 1. A decision is at most one change, and none is made until the last one has been applied.
+ * 2. An operator's wish comes first. Replacing a lost voter, taking votes from nodes without disks and growing follow.
+ * 3. A change is made only if the voters that are heard form a quorum afterwards.
+ * 4. Growing leaves an odd number of voters, and takes only learners with a disk.
+ * 5. A leader that is to give up its vote first looks for another leader. */
 #include "voters.h"
 
+#include <base/assert.h>
 #include <string.h>
 
 #include "../membership/member_rules.h"
@@ -145,6 +152,7 @@ static bool wish_away(const struct members_view *v, const struct members_log *lo
 
 static bool wish_promotion(const struct members_view *v, const struct members_log *log, struct members_decision *d)
 {
+    ASSERT(!members_is_voter(v, log) && !log->lost);
     struct text t = text_begin(d->why, sizeof(d->why));
     struct raft_conf_change c = {.mode = RAFT_CHANGE_JOINT};
     if (!log->heard || !log->caught_up) {
@@ -204,6 +212,7 @@ static bool goes_before(const struct members_log *a, const struct members_log *b
 /* The best `wanted` (1 or 2) of those it can grow by; how many there are. */
 static uint32_t choose(const struct members_view *v, const struct members_log *best[2], uint32_t wanted)
 {
+    ASSERT(wanted == 1 || wanted == 2);
     uint32_t found = 0;
     for (uint32_t i = 0; i < v->count; i++) {
         const struct members_log *log = &v->logs[i];
@@ -231,6 +240,7 @@ static bool grow(const struct members_view *v, struct members_decision *d)
     uint32_t voters = members_voters(v, v->conf, RAFT_VOTER, NULL), wanted = voters % 2 ? 2 : 1;
     if (voters + wanted > MEMBERS_AIM)
         return false;
+    ASSERT((voters + wanted) % 2 == 1);
     uint32_t found = choose(v, best, wanted);
     if (found < wanted) {
         if (found)
@@ -286,6 +296,8 @@ static bool exchange(const struct members_view *v, struct members_decision *d, c
 {
     struct text t = text_begin(d->why, sizeof(d->why));
     struct raft_conf_change c = {.mode = RAFT_CHANGE_JOINT};
+    ASSERT(members_is_voter(v, old) && !old->durable);
+    ASSERT(!members_is_voter(v, heir) && heir->durable);
     members_add(&c, RAFT_ADD_VOTER, heir->id);
     members_add(&c, RAFT_ADD_LEARNER, old->id);
     members_add_removals(v, &c, heir->id, false);
@@ -317,6 +329,7 @@ static bool give_up(const struct members_view *v, struct members_decision *d, co
     struct text t = text_begin(d->why, sizeof(d->why));
     struct raft_conf_change c = {.mode = RAFT_CHANGE_JOINT};
     uint32_t count = old[1] ? 2 : 1;
+    ASSERT(last && old[0] != old[1] && disk_voters(v) >= MEMBERS_DISKS);
     if (awaits(&t, last))
         return false;
     for (uint32_t i = 0; i < count; i++)
@@ -378,7 +391,9 @@ void members_decide(const struct members_view *v, struct members_decision *d)
     bool (*const rules[])(const struct members_view *v, struct members_decision *d) = {by_wish, members_replace,
                                                                                        leave_memory, grow};
     for (size_t i = 0; i < sizeof(rules) / sizeof(rules[0]); i++) {
-        if (rules[i](v, d))
+        const bool has_decided = rules[i](v, d);
+        ASSERT(has_decided == d->change && has_decided == (d->what.count > 0));
+        if (has_decided)
             return;
         keep_first(waits, d);
         if (d->hand_over && rules[i] == leave_memory)

@@ -1,4 +1,10 @@
-/* Ballots, acceptors and quorums. */
+/* Ballots, acceptors and quorums.
+ *
+ * 1. An acceptor's promise never falls, and it takes no ballot below its promise.
+ * 2. It takes a ballot that equals its promise, so a prepare can be repeated. A proposer gives a ballot only one value.
+ * 3. Accepting a ballot promises the proposer's next one. That refuses a late copy of the same accept.
+ * 4. While the acceptors change, a quorum is a majority of the old ones and of the new ones. So any two quorums meet.
+ */
 #include <base/assert.h>
 #include <paxos/paxos.h>
 
@@ -57,6 +63,7 @@ uint32_t paxos_newest(const struct paxos_votes *votes)
 
 uint32_t paxos_agreeing(const struct paxos_votes *votes, uint32_t voter)
 {
+    ASSERT(voter < PAXOS_ACCEPTORS_MAX && votes->voters >> voter & 1);
     uint32_t agreeing = 0;
     for (uint32_t i = 0; i < PAXOS_ACCEPTORS_MAX; i++)
         if (paxos_compare(votes->accepted[i], votes->accepted[voter]) == 0)

@@ -159,13 +159,17 @@ bool moves_continue(struct sched *s, struct sched_task *task, uint64_t *delay_ms
     const bool continues = moves_is_wanted(task) && row->cause != TASK_UNRESTORABLE && (resumes || was_asked);
     const bool has_failed = was_resuming && !was_asked && !was_interrupted;
     row->flags &= (uint8_t) ~(TASK_LEAVING | TASK_RESUMING);
-    task->move->tries = has_failed ? task->move->tries + (task->move->tries < RESTORE_DOUBLINGS) : 0;
+    if (!has_failed)
+        task->move->tries = 0;
+    else if (task->move->tries < RESTORE_DOUBLINGS)
+        task->move->tries++;
     *delay_ms = has_failed ? RESTORE_AGAIN_MS << (task->move->tries - 1) : 0;
     if (continues && was_resuming && !move->checkpoint && !was_cut_off(task))
         row->cause = TASK_NOT_RESTORED; /* so that the next allocation still goes back to the start */
     const bool is_evicted =
         has_journal && moves_is_wanted(task) && ran_out_of_node_memory(row); /* it may be queued again */
     if ((!continues || !resumes) && !is_evicted) {
+        ASSERT(!continues || !move->exact); /* an exact checkpoint is the task's only state */
         if (move->checkpoint != 0)
             s->garbage++;
         moves_forget(move);
@@ -246,6 +250,7 @@ err_t sched_move_step(struct sched *s, uint32_t node, uint64_t fence, uint64_t j
     err_t err = E_OK;
     if (!task)
         return E_CONFLICT;
+    ASSERT(task_is_allocated(task) && task->row.node == node);
     struct move_row *move = &task->move->row;
     overdue_note(s, task, event);
     if ((event == MOVE_SAVED || event == MOVE_SKIPPED) && task->move->target == node) /* a direct move is complete */
@@ -282,6 +287,7 @@ static bool admits_change(const struct sched_job *job, char refusal[JOB_TEXT_MAX
 
 static void ask_to_move(struct sched *s, struct sched_task *task, enum move_wish wish, uint32_t node, bool force)
 {
+    ASSERT(task->move && task_is_allocated(task));
     struct move_row *move = &task->move->row;
     move->wish = (uint8_t)wish;
     task->move->target = node;

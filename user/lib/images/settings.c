@@ -34,14 +34,11 @@ int image_settings_read(uint32_t user, const char *hash, struct image_settings *
 {
     uint32_t store;
     *settings_out = (struct image_settings){0};
-    int error = image_locate(user, hash, &store);
-    const int fd = error ? -1 : image_open(store, hash);
-    if (fd < 0) {
-        if (error)
-            return error;
+    TRY(image_locate(user, hash, &store));
+    const int fd = image_open(store, hash);
+    if (fd < 0)
         return errno;
-    }
-    error = read_from(fd, settings_out);
+    const int error = read_from(fd, settings_out);
     close(fd);
     return error;
 }

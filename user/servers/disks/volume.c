@@ -7,6 +7,7 @@
 
 #include "signature.h"
 
+#include <base/assert.h>
 #include <base/compare.h>
 #include <base/try.h>
 #include <string.h>
@@ -119,6 +120,9 @@ static void lay_out(struct volume *v, bool with_log, bool with_data)
         v->gpt.partitions[DISK_ROLE_LOG] = (struct extent){MIB, log_bytes(&v->medium)};
     if (with_data)
         v->gpt.partitions[DISK_ROLE_DATA] = data_area(v);
+    const struct extent log = v->gpt.partitions[DISK_ROLE_LOG], data = v->gpt.partitions[DISK_ROLE_DATA];
+    ASSERT(log.offset + log.bytes <= (with_data ? data.offset : usable_end(&v->medium)));
+    ASSERT(data.offset + data.bytes <= usable_end(&v->medium));
 }
 
 static err_t write_mark(const struct medium *m)
@@ -190,6 +194,7 @@ err_t volume_add_data(struct volume *v)
 
 err_t volume_check_more(struct volume *v)
 {
+    ASSERT(v->content == DISK_CHECKING);
     uint64_t end = usable_end(&v->medium), next = smaller(v->checked + CHECK_STEP, end);
     err_t err = check_zero(&v->medium, v->checked, next);
     if (err == E_EXISTS) {

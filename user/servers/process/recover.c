@@ -1,6 +1,11 @@
-/* Rebuilds the table after a restart of this server, from the tree of Budgets and the note of each Process. */
+/* Rebuilds the table after a restart of this server, from the tree of Budgets and the note of each Process.
+ *
+ * 1. A process can write its own note, so the note decides only relations. The user comes from the Budget's label.
+ * 2. Inside the tree of any user but the admin, every process has that user.
+ * 3. An entry begins as CHILD_ENDED, and runs only if its Budget has a Process with a matching note. */
 #include "process.h"
 
+#include <base/assert.h>
 #include <os/log.h>
 #include <os/syscall.h>
 #include <string.h>
@@ -35,6 +40,7 @@ void child_save(const struct child *c)
 
 static bool restore(struct child *c, handle_t process)
 {
+    ASSERT(c->state == CHILD_ENDED && c->budget);
     struct process_state state = {0};
     union note note;
     os_control(process, OP_PROCESS_STATE, (uint64_t)&state, 0, 0, 0);
@@ -85,6 +91,7 @@ static void recover_one(handle_t budget, uint64_t label, struct child *root)
     }
     c->budget = budget;
     child_set_user(c, user_of(label, root), false);
+    ASSERT(!root || root->user == OWNER_ADMIN || c->user == root->user);
     c->tree = root;
     if (root)
         root->members++;

@@ -1,8 +1,15 @@
-/* Saves and loads the entries of a movable task. Its processes keep their pids, and get new serials. */
+/* Saves and loads the entries of a movable task. Its processes keep their pids, and get new serials.
+ *
+ * 1. Only a caller with the right to capture may save or load, through the handle of the task's first process.
+ * 2. The members of a task are the entries whose `home` is the serial of that process.
+ * 3. A member is saved only in a settled state. What cannot be rebuilt elsewhere is refused with a reason.
+ * 4. Only a task of the admin role can load a member of another user.
+ * 5. If the first process ends during a load, the members that have not started go with it. */
 #include "process.h"
 
 #include <abi/saved.h>
 #include <abi/share.h>
+#include <base/assert.h>
 #include <base/try.h>
 #include <os/capture.h>
 #include <os/watch.h>
@@ -42,6 +49,7 @@ static uint64_t peak_to_save(const struct child *c)
 
 static struct saved_member describe(const struct child *c)
 {
+    ASSERT(c->home && c->state != CHILD_FREE && c->state != CHILD_PREPARING);
     const uint64_t own_ns = c->state == CHILD_ENDED ? 0 : os_control(c->budget, OP_BUDGET_CPU, 0, 0, 0, 0).value;
     struct saved_member m = {.memory_bytes = c->memory_bytes,
                              .cpu_ns = c->cpu_ns + own_ns,
@@ -195,6 +203,7 @@ static void take_relations(struct child *c, const struct saved_member *m)
 /* The first process keeps the limits and the owner that it was prepared with. */
 static void take_state(struct child *c, const struct saved_member *m)
 {
+    ASSERT(!c->budget && !c->tree); /* the entry is new, so no Budget has other limits or another owner */
     child_set_user(c, m->user, c->is_beyond_share);
     c->root = m->root;
     c->attached = m->attached;
@@ -284,6 +293,7 @@ const struct capture_server capture_handlers = {.save = serve_save, .load = serv
 
 void saved_abandon(const struct child *first)
 {
+    ASSERT(first->state == CHILD_ENDED && first->home == first->serial);
     for_each_child(c)
     {
         if (c == first || c->home != first->serial || c->state == CHILD_RUNNING)

@@ -2,6 +2,8 @@
  * those that still name a process, a group or a session. */
 #include "process.h"
 
+#include <base/assert.h>
+
 #define USABLE (PID_SLICE_SERIALS - PROCESS_SERIAL_FIRST)
 /* A client may still ask for a process that ended with the previous server, so each server begins elsewhere. This has
  * no factor in common with USABLE. */
@@ -36,6 +38,7 @@ uint32_t serial_take(void)
             may_repeat = true;
         }
     } while (may_repeat && is_in_use(last));
+    ASSERT(last >= PROCESS_SERIAL_FIRST && last < PID_SLICE_SERIALS);
     return last;
 }
 

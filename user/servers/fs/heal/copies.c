@@ -46,6 +46,7 @@ struct question {
 
 static void begin_question(struct sweep *s, struct question *q, enum rpc_op op, struct buffer *body)
 {
+    ASSERT((op == RPC_PUT) == (body != NULL));
     fanout_begin(&q->fanout, s->fs, op, q->copies->chunk->id, body);
     q->fanout.header.err = op == RPC_HAS ? E_OK : IN_BACKGROUND;
     fanout_send(&q->fanout, sweep_check_epoch(s) ? 0 : q->copies->asked);
@@ -172,6 +173,7 @@ static void judge_lost_chunk(struct sweep *s, const struct chunk_header *chunk)
 static void conclude(struct sweep *s, const struct copies *c)
 {
     const uint32_t target = c->config.target;
+    ASSERT(!sweep_check_epoch(s) && !(c->stored & ~target)); /* the masks mean nothing in another epoch */
     s->drive->sweep.progress.repaired += (uint64_t)__builtin_popcount(c->stored & c->good);
     if (c->source == E_CORRUPT) {
         judge_lost_chunk(s, c->chunk);

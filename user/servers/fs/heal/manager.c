@@ -35,6 +35,7 @@ struct manager {
 
 static err_t publish_first(struct fs *fs, const struct roster *first)
 {
+    ASSERT(first->volume && first->current.count && !roster_changing(first));
     if (fs_has_level(fs, LEVEL_SHARES))
         TRY(host_space_shares_enable(fs));
     return roster_publish(fs, first);
@@ -175,6 +176,7 @@ static void propose(struct fs *fs, const struct array *survey, const bool *overd
 {
     struct roster *next = allocate(sizeof *next);
     if (plan_next_roster(fs->roster, survey, overdue, next)) {
+        ASSERT(next->volume == fs->roster->volume && next->epoch == fs->roster->epoch + 1 && next->target.count);
         if (roster_publish(fs, next) == E_OK)
             host_log(fs, "epoch %u: data %s %u stores", next->epoch, roster_changing(next) ? "is moving to" : "is on",
                      next->target.count);

@@ -1,6 +1,6 @@
 /* Chooses the roster's members, and decides when a change is complete. A store that is drained, overdue or removed
- *   - leaves the target only if three nodes remain in it, or its own does, or it is removed, and only if the others
- * have room for its data;
+ *   - leaves the target only if three nodes remain in it, or its own does, or it is removed, and only if the
+ *     others have room for its data;
  *   - returns to the target if they run out of room during the move;
  *   - leaves the roster only once every object is on all of its new replicas.
  *
@@ -77,6 +77,7 @@ static void add_member(const struct plan *p, struct member member)
         member.domain = member.node;
     while (at < members->count && members->at[at].position < member.position)
         at++;
+    ASSERT(at == members->count || members->at[at].position != member.position);
     memmove(&members->at[at + 1], &members->at[at], (members->count++ - at) * sizeof member);
     members->at[at] = member;
 }
@@ -396,6 +397,7 @@ uint64_t plan_target(const struct roster *roster, const struct array *survey, co
                      struct roster *next)
 {
     struct plan p = begin_plan(roster, survey, next);
+    ASSERT(next != roster);
     *next = *roster;
     next->epoch++;
     update_current(&p, overdue);
@@ -423,6 +425,7 @@ bool plan_next_roster(const struct roster *roster, const struct array *survey, c
     plan_target(roster, survey, overdue, next);
     if (!next->target.count)
         return false;
+    ASSERT(members_hosts(&next->target) <= ROSTER_HOSTS_MAX);
     if (roster->current.count) {
         if (!members_equal(&next->current, &roster->current) || !members_equal(&next->target, &roster->target))
             return true;

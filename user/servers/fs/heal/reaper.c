@@ -101,6 +101,7 @@ void reaper_throttle(struct fs *fs)
 /* `written` is the deleted inode's register. */
 static void delete_contents(struct fs *fs, const struct inode *inode, const struct value *written)
 {
+    ASSERT(!written->payload.bytes);
     struct array holders = {0};
     if (!inode->roots.bytes)
         return;
@@ -203,6 +204,7 @@ static err_t delete_group(struct fs *fs, struct slice group, struct array *left)
     struct array chunks = {0};
     struct inode inodes[GROUP_REGISTERS];
     err_t outcomes[GROUP_REGISTERS];
+    ASSERT(count <= GROUP_REGISTERS);
     for (size_t i = 0; i < count; i++)
         ids[i] = items[i].id;
     err_t err = register_read_many(fs, ids, count, values);
@@ -438,6 +440,7 @@ void reaper_task(struct fs *fs)
             rest = slice_from(rest, batch.bytes);
         }
         reap_shared(fs, array_slice(&shared));
+        ASSERT(fs->reaper.finished <= fs->reaper.queued);
         array_free(&shared);
         array_free(&queue);
     }

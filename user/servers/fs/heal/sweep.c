@@ -2,8 +2,8 @@
  *
  * 1. `swept_epoch` says that all the store holds is on a quorum of that epoch's target. The store closes the earlier
  *    epochs before the last pass, so nothing can arrive from them behind it. A store in doubt has not swept.
- * 2. A full pass visits everything. Repair needs one only when the roster's members change. Its position is saved, up
- * to the first object that it could not complete. round.c remembers the rest.
+ * 2. A full pass visits everything. Repair needs one only when the roster's members change. Its position is saved,
+ *    up to the first object that it could not complete. round.c remembers the rest.
  * 3. Otherwise the store catches up: it compares the records that changed since all replicas last had everything.
  *    Every acknowledged change is on a majority, so one of those stores finds what a replica missed. */
 #include "heal/sweep.h"
@@ -128,6 +128,7 @@ static err_t run_full_pass(struct schedule *plan, struct sweep *s, struct sweep_
 
 static err_t catch_up(struct schedule *plan, struct sweep *s, struct sweep_state state, uint64_t until)
 {
+    ASSERT(s->store);
     uint32_t doubts_raised = s->drive->replica.store->doubts_raised;
     TRY(catch_up_run(&plan->catch_up, s, state.clean, until));
     state.clean = until;
@@ -160,6 +161,7 @@ static err_t repair_store(struct schedule *plan, struct sweep *s)
     drive->sweep.wants_full = false;
     struct sweep_state state = store->state.sweep;
     TRY(run_full_pass(plan, s, &state));
+    ASSERT(state.pass >= PASSES);
     TRY(catch_up(plan, s, state, store->durable_stamp));
     return store->doubts_raised == doubts_raised ? E_OK : E_AGAIN;
 }

@@ -88,6 +88,7 @@ static void note_unreadable_register(struct sweep *s, uint64_t id)
 
 static void visit_register(struct sweep *s, uint64_t id)
 {
+    ASSERT(!sweep_check_epoch(s));
     struct value *value;
     bool complete;
     struct paxos_ballot any = {s->epoch, UINT64_MAX, UINT64_MAX};
@@ -136,6 +137,7 @@ static void share_registers(struct sweep *s, struct slice listed)
         crew = s->drive->sweep.crew = allocate(sizeof *crew);
     for (; crew->workers < smaller(most, listed.bytes / sizeof(struct listed) - 1); crew->workers++)
         drive_spawn(s->drive, worker_task);
+    ASSERT(!crew->busy); /* no worker still uses the previous batch */
     crew->sweep = s;
     crew->left = listed;
     host_wake(&crew->work);

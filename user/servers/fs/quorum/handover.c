@@ -25,6 +25,7 @@ static bool is_turn_of_another(const struct value *value, uint32_t node)
 
 static err_t ask(struct fs *fs, uint32_t node, const struct value *value)
 {
+    ASSERT(node != fs->node);
     struct call call;
     struct event answered = {0};
     const struct handover request = {value->ballot, value->history.version};

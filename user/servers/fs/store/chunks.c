@@ -1,4 +1,8 @@
-/* Stores chunks. A good copy is never written over: a power cut could garble it. */
+/* Stores chunks.
+ *
+ * 1. A good copy is never written over, because a power cut could garble it.
+ * 2. A copy that was found corrupt counts as bad until a new one is committed and read back.
+ * 3. A copy for a repair is *unconfirmed* until the next commit. An answer that counts it waits for that commit. */
 #include "heal/heal.h"
 #include "quorum/chunk.h"
 #include "snapshots/versions.h"
@@ -17,6 +21,7 @@ static void set_bad(struct store *s, uint64_t id, bool is_bad)
 static void confirm(struct store *s, uint64_t id)
 {
     s->urgent |= ids_contain(array_slice(&s->unconfirmed), id);
+    ASSERT(s->changed || !s->urgent);
 }
 
 err_t chunks_have(struct store *s, uint64_t id)
@@ -114,6 +119,7 @@ err_t chunks_serve(struct store *s, const struct envelope *request, struct buffe
 {
     struct listed found;
     uint64_t id = request->header.object;
+    ASSERT(s->format && request->header.store == s->id);
     switch (request->header.op) {
     case RPC_PUT:
         if (request->header.err == IN_BACKGROUND)

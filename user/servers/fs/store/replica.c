@@ -4,7 +4,7 @@
  *    Copies for a repair are too, and their reply promises nothing.
  * 2. The store serves only the epoch that it has saved. Saving it closes the earlier ones, also after a crash.
  * 3. A store that the roster has left out keeps its data. It is erased only if it cannot rejoin otherwise, and only
- * after every member has verified all of its objects on all their replicas.
+ *    after every member has verified all of its objects on all their replicas.
  * 4. Requests in the background have their own queue. A busy store gives them a fifth of its turns.
  * 5. A change of a leased register is deferred (quorum/read_leases.c). Other requests pass it, except
  *    the later changes of its step, which are to share its flush. */
@@ -91,6 +91,7 @@ static void prepare_store(struct replica *r)
     if (!s->format)
         err = store_mount(s);
     if (needs_erasing(s) && drive->replica.erasable_epoch == fs->roster->epoch) {
+        ASSERT(!roster_has_store(fs->roster, s->id));
         host_log_warning(fs, "erasing the data partition; other stores have all its data");
         err = store_erase(s);
     }
@@ -209,6 +210,7 @@ static err_t serve(struct store *s, const struct envelope *request, struct buffe
         return E_GONE;
     if ((op == RPC_LIST || op == RPC_PEEK || op == RPC_ADOPT || op == RPC_NOTES) && request->node != s->fs->node)
         return E_NOT_SUPPORTED;
+    ASSERT(request->header.epoch == s->state.epoch);
     reserve_warn(s, request);
     switch (op) {
     case RPC_LIST:
@@ -359,6 +361,7 @@ static void replica_task(struct drive *drive)
         const uint32_t turns = 1 + serve_batch(s, &drive->replica.inbox, BATCH_REQUESTS) / FOREGROUND_TURNS;
         if (drive->replica.background.first) {
             const uint32_t served = serve_batch(s, &drive->replica.background, turns);
+            ASSERT(served <= drive->replica.background_count);
             drive->replica.background_count -= served;
         }
         if (!drive->replica.inbox.first && !drive->replica.background.first)
@@ -409,7 +412,8 @@ void replica_submit(struct fs *fs, struct envelope *request)
         return;
     }
     replica_start(drive);
-    drive->replica.background_count += yields;
+    if (yields)
+        drive->replica.background_count++;
     queue_push(yields ? &drive->replica.background : &drive->replica.inbox, request);
     host_wake(&drive->replica.arrived);
 }

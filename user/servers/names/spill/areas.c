@@ -4,6 +4,7 @@
 #include "paths/paths.h"
 #include "tasks/tasks.h"
 
+#include <base/assert.h>
 #include <base/compare.h>
 #include <base/try.h>
 #include <os/memory.h>
@@ -40,6 +41,7 @@ err_t spill_make_area(struct request *r, const struct scratch_area_in *in, struc
         return E_EXISTS;
     while (areas[free].refs)
         free++;
+    ASSERT(free <= area_end && free < 2 * memfs.node_limit);
     if (free == area_end)
         area_end++;
     areas[free] = (struct area){.is_layer = in->is_layer,
@@ -52,13 +54,10 @@ err_t spill_make_area(struct request *r, const struct scratch_area_in *in, struc
 static err_t serve_nominal(struct request *r, const struct scratch_nominal_in *in, struct scratch_nominal_out *out)
 {
     uint32_t dir;
-    const err_t err = tasks_find_directory(in->path, &dir);
-    struct area *area = err ? NULL : memfs.nodes[dir].area;
-    if (!area || !area->is_layer) {
-        if (err)
-            return err;
+    TRY(tasks_find_directory(in->path, &dir));
+    struct area *area = memfs.nodes[dir].area;
+    if (!area || !area->is_layer)
         return E_INVALID;
-    }
     area->has_nominal_owners = true;
     return E_OK;
 }
@@ -66,13 +65,10 @@ static err_t serve_nominal(struct request *r, const struct scratch_nominal_in *i
 static err_t serve_soften(struct request *r, const struct scratch_soften_in *in, struct scratch_soften_out *out)
 {
     uint32_t dir;
-    const err_t err = tasks_find_directory(in->path, &dir);
-    struct area *area = err ? NULL : memfs.nodes[dir].area;
-    if (!area || !area->limit_pages) {
-        if (err)
-            return err;
+    TRY(tasks_find_directory(in->path, &dir));
+    struct area *area = memfs.nodes[dir].area;
+    if (!area || !area->limit_pages)
         return E_INVALID;
-    }
     area->minimum_pages = area->limit_pages;
     area->limit_pages = 0;
     return E_OK;

@@ -3,8 +3,8 @@
  *
  * - A *breakpoint* is a write of at most a word to read-only memory that changes one byte, to the trap instruction.
  * - An entry lasts until that byte is changed again, or until either process ends.
- * - They are removed before the tracees are released. The host of a thread that has met one then corrects its
- * registers.
+ * - They are removed before the tracees are released. The host of a thread that has met one then corrects
+ *   its registers.
  * - A breakpoint beyond the limits is set, but not remembered. */
 #include "debuggers.h"
 

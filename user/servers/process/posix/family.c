@@ -1,8 +1,15 @@
-/* Parents and children: fork, posix_spawn and waitpid. The parent builds the Process itself, on a Budget from here. */
+/* Parents and children: fork, posix_spawn and waitpid. The parent builds the Process itself, on a Budget from here.
+ *
+ * 1. A child is CHILD_CREATED from `create` until `attach`. It cannot be waited for then, and it ends with its parent.
+ * 2. An ended child keeps its entry while `parent` is set. Reporting its end clears that, so it is reported once.
+ * 3. The usage of a child is added to its parent's when the end is reported, as on Linux.
+ * 4. An orphan goes to the nearest subreaper, or else to nobody.
+ * 5. A pid means something only among the processes of one `home`. */
 #include "process.h"
 
 #include <abi/core.h>
 #include <abi/traced.h>
+#include <base/assert.h>
 #include <base/compare.h>
 #include <os/syscall.h>
 
@@ -123,6 +130,7 @@ static bool is_meant(const struct child *c, const struct child *parent, int64_t 
 
 static struct process_wait_out change_of(const struct child *c)
 {
+    ASSERT(c->state != CHILD_FREE);
     if (c->state == CHILD_ENDED)
         return (struct process_wait_out){c->pid, c->cause, c->code, c->cpu_ns, c->peak_bytes};
     return (struct process_wait_out){
@@ -138,6 +146,7 @@ static bool has_report(const struct child *c, uint32_t options)
 
 static void mark_reported(struct child *c, struct child *parent)
 {
+    ASSERT(c->parent == parent->pid && c->home == parent->home);
     c->change_unreported = false;
     if (c->state != CHILD_ENDED)
         return;
@@ -258,6 +267,7 @@ static void tell_parent(struct child *c)
 
 void family_check_stop(struct child *c)
 {
+    ASSERT(c->state == CHILD_RUNNING);
     struct process_state state;
     if (os_control(c->process, OP_PROCESS_STATE, (uint64_t)&state, 0, 0, 0).err)
         return;
@@ -323,6 +333,7 @@ static void orphan(struct child *c, const struct child *parent)
 
 void family_ended(struct child *ended)
 {
+    ASSERT(ended->state == CHILD_ENDED && ended->members); /* or its entry could go while the others are told */
     for_each_child(c)
     {
         if (c->parent == ended->pid && c->home == ended->home)

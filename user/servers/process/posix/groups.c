@@ -1,6 +1,11 @@
-/* Process groups, sessions, controlling terminals and sending signals. */
+/* Process groups, sessions, controlling terminals and sending signals.
+ *
+ * 1. A group or session is the set of entries with its number and one `home`. It has no entry of its own.
+ * 2. A terminal signals a group through one Notification for each user in it. A process listens to at most one.
+ * 3. A task that is departing gets no signal, because its checkpoint would lack it. The sender gets E_AGAIN. */
 #include "nominal_ids.h"
 
+#include <base/assert.h>
 #include <os/syscall.h>
 
 bool child_is_in_group(const struct child *c, uint32_t group, const struct child *viewer)
@@ -111,6 +116,7 @@ err_t serve_signal(struct request *r, const struct process_signal_in *in, struct
  * exempt a process. So does the normal exit of a detached root, such as the shell of an SSH command. */
 void group_hang_up(const struct child *ended)
 {
+    ASSERT(ended->state == CHILD_ENDED);
     bool whole_session = ended->terminal || child_is_service(ended);
     bool whole_tree = ended->root && (ended->attached || ended->cause != EXIT_EXITED);
     if (!whole_session && !whole_tree)
@@ -144,6 +150,7 @@ static handle_t signals_of(uint32_t group, const struct child *peer)
 
 static void listen_to(struct child *c, handle_t signals)
 {
+    ASSERT(!c->signals);
     if (signals)
         os_handle_dup(signals, RIGHTS_ALL, &c->signals);
     os_control(c->process, OP_PROCESS_GROUP, signals, 0, 0, 0);
@@ -194,6 +201,7 @@ err_t serve_group_signals(struct request *r, const struct process_group_signals_
 
 static void join(struct child *c, uint32_t group)
 {
+    ASSERT(c->state != CHILD_FREE);
     if (c->group != group) {
         c->group = group;
         group_listen(c);

@@ -1,7 +1,11 @@
 /* Looks up, changes, splits, merges and lists directory shards.
  *
  * A directory's link count is not stored. It is counted in the inode or its eight shards, and is 1 if those have split
- * again. */
+ * again.
+ *
+ * 1. A shard has either entries, ordered by hash, or SHARD_FANOUT children that divide its range of hashes.
+ * 2. A split creates the children first, and then commits the parent. Until then they are garbage.
+ * 3. A split or merge ends with E_CONFLICT, so that the caller's change begins again with the new shards. */
 #include "files/names/directory.h"
 #include "files/names/birth.h"
 #include "heal/heal.h"
@@ -93,6 +97,7 @@ err_t directory_find_link(struct view *view, const struct link *link, struct slo
 
 static err_t create_children(struct fs *fs, const struct slot *slot, uint64_t first)
 {
+    ASSERT(!slot->shard->fields.children && slot->depth < DEPTH_MAX);
     const struct entry *e = directory_next_entry(slot->shard, NULL);
     struct buffer *encoded[SHARD_FANOUT];
     struct swap swaps[SHARD_FANOUT];
@@ -161,6 +166,7 @@ err_t directory_require_empty(struct view *view, struct inode *directory)
 
 static void replace(struct view *view, const struct slot *slot, struct slice entry)
 {
+    ASSERT(!slot->shard->fields.children);
     if (slot->entry && slot->entry->inode == birth_inode(slot->shard))
         slot->shard->birth = NO_BYTES;
     view_splice(view, &slot->shard->data, locate(slot), entry);
@@ -173,6 +179,7 @@ static void replace(struct view *view, const struct slot *slot, struct slice ent
 
 struct link directory_set(struct view *view, const struct slot *slot, uint64_t inode, uint32_t kind, uint64_t link)
 {
+    ASSERT(slot->name.bytes <= NAME_BYTES_MAX);
     struct entry head = {slot->hash, inode, link, (uint8_t)kind, (uint8_t)slot->name.bytes};
     struct buffer *entry = buffer_join(SLICE_OF(head), slot->name);
     replace(view, slot, buffer_slice(entry));
