@@ -110,7 +110,7 @@ err_t page_cache_resize(handle_t page_cache, uint64_t file_bytes)
 static err_t cover_with_blocks(struct memfs_node *node)
 {
     for (;;) {
-        const uint64_t at = node->covered * BLOCK_BYTES;
+        uint64_t at = node->covered * BLOCK_BYTES;
         if (at < node->bytes)
             at = mapping_next_page(node, at);
         if (at >= node->bytes)
