@@ -4,7 +4,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from shoalbench import manual, peers
+from shoalbench import highlights, peers
 
 
 def side_printing(**row):
@@ -35,4 +35,5 @@ def test_a_median_needs_every_round(sides, figures):
 
 def test_a_run_has_the_rows_that_the_readme_shows():
     results = {load: [1] for load in (*peers.LOADS, peers.FAILOVER)}
-    assert {row.name for row in peers.rows(results, results, results)} >= set(manual.HIGHLIGHTS["peers/all"])
+    shown = {name for rows in highlights.SELECTIONS.values() for part, name, _ in rows if part == "peers/all"}
+    assert shown and {row.name for row in peers.rows(results, results, results)} >= shown

@@ -26,10 +26,10 @@ struct mover {
     bool has_reached_outside; /* since the checkpoint: it has served a client, changed a key or started work */
     const char *scratch;
     bool journaled, stays_frozen, force, is_exact;
-    bool has_frozen_execs;         /* commands of `job exec`, which share its layer */
-    uint32_t level; /* the cluster's format level: every node knows its records */
-    bool has_files;                /* of a new checkpoint, which a failure removes */
-    bool has_given_journal;        /* to the task, so that one stays */
+    bool has_frozen_execs;  /* commands of `job exec`, which share its layer */
+    uint32_t level;         /* the cluster's format level: every node knows its records */
+    bool has_files;         /* of a new checkpoint, which a failure removes */
+    bool has_given_journal; /* to the task, so that one stays */
     handle_t authority, control;
     handle_t stream; /* of a direct move (direct.h), which has no checkpoint in /data */
     struct checkpoint_header header;

@@ -1,8 +1,8 @@
 /* Between the files of the library. */
 #pragma once
 
-#include <base/try.h>
 #include <base/assert.h>
+#include <base/try.h>
 #include <vfs/vfs.h>
 
 #define SET_USER_ID   04000u

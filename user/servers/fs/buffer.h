@@ -1,10 +1,10 @@
 /* Byte strings: borrowed slices, shared buffers and growing arrays. Allocation never fails; see host_resize. */
 #pragma once
 
-#include <base/try.h>
 #include <abi/types.h>
 #include <base/assert.h>
 #include <base/compare.h>
+#include <base/try.h>
 #include <string.h>
 
 /* Packed structures are stored and sent as they are, little-endian. */

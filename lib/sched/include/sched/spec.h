@@ -16,7 +16,7 @@
 #define SCHED_GRACE_MS       5000u
 #define SCHED_HEALTH_WAIT_MS 60000u
 
-#define SCHED_LEVEL_UNKNOWN UINT32_MAX       /* the format level of an item that this release does not know */
+#define SCHED_LEVEL_UNKNOWN UINT32_MAX /* the format level of an item that this release does not know */
 
 /* The strings of a specification. Each is stored as its tag, its text and a zero byte. */
 enum sched_tag {

@@ -78,7 +78,8 @@ struct surveyed {
 };
 
 /* These fill `survey` with a struct surveyed for each node, or each of its drives. The first two leave out the clients
- * of a large cluster, except this node and the `wanted` ones. `newest_roster`, unless NULL, gets the newest on any disk. */
+ * of a large cluster, except this node and the `wanted` ones. `newest_roster`, unless NULL, gets the newest on any
+ * disk. */
 err_t survey_take(struct fs *fs, struct array *survey);
 err_t survey_take_also(struct fs *fs, struct node_set wanted, struct array *survey);
 err_t survey_take_all(struct fs *fs, struct array *survey, struct roster **newest_roster);

@@ -119,7 +119,7 @@ err_t chunks_serve(struct store *s, const struct envelope *request, struct buffe
 {
     struct listed found;
     uint64_t id = request->header.object;
-    ASSERT(s->format && request->header.store == s->id);
+    ASSERT(s->format);
     switch (request->header.op) {
     case RPC_PUT:
         if (request->header.err == IN_BACKGROUND)

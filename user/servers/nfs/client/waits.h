@@ -5,8 +5,8 @@
  * - A wait fails with E_INTERRUPTED within a second after the thread's caller has left. There is no other timeout. */
 #pragma once
 
-#include <base/try.h>
 #include <abi/types.h>
+#include <base/try.h>
 #include <pthread.h>
 
 #define MILLISECOND 1000000ull
