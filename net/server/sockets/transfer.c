@@ -137,7 +137,7 @@ err_t attempt_accept(struct sock *s, struct operation *op)
         return s->type == SOCKET_DATAGRAM ? E_NOT_SUPPORTED : E_INVALID;
     if (s->unaccepted_count > 0 && !clients_may_accept(s, op))
         return E_INTERRUPTED;
-    if (s->unaccepted_count <= 0)
+    if (!s->unaccepted_count)
         return E_AGAIN;
     TRY(sock_mint(s->unaccepted->badge, &handle));
     const struct socket_address *peer = &sock_take_connection(s)->peer;

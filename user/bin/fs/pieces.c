@@ -125,7 +125,7 @@ static void count_unchecked(struct findings *total, bool is_denied)
 {
     if (is_denied)
         total->denied++;
-    if (!is_denied)
+    else
         total->skipped++;
 }
 

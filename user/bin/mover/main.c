@@ -103,7 +103,8 @@ int file_read_at(int fd, void *to, size_t bytes, uint64_t offset)
 }
 
 /* mover save|restore|begin TASK NUMBER BASE OWNER RAN_MS OPTIONS SCRATCH. A restore's BASE is the number of its
- * journal. For `begin`, NUMBER is that, and BASE is the attempt. */
+ * journal. For `begin`, NUMBER is that, and BASE is the attempt. OPTIONS is a word of letters, followed by the
+ * cluster's format level. */
 int main(int argc, char **argv)
 {
     mover.authority = os_startup_handle(STARTUP_SYSTEM);

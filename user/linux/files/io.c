@@ -71,12 +71,9 @@ LINUX_CALL(write, int fd, const void *from, size_t bytes)
 LINUX_CALL(pread64, int fd, void *to, size_t bytes, off_t offset)
 {
     const struct note *note = offset ? NULL : note_of(fd);
-    long error = 0;
     if (note && note->kind == NOTE_PROC_FILE)
-        error = proc_refresh(fd, note);
-    if (!error)
-        error = counted(false, result(pread(fd, to, to_read(fd, to, bytes, offset), offset)));
-    const long count = error;
+        TRY(proc_refresh(fd, note));
+    const long count = counted(false, result(pread(fd, to, to_read(fd, to, bytes, offset), offset)));
     return count ? count : proc_read_at_end(fd, &(struct iovec){to, bytes}, 1, offset);
 }
 

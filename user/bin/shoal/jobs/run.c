@@ -478,10 +478,10 @@ static int run_interactive(const struct run_flags *flags, char **words)
     const char *program = words[0] ? words[0] : sched_item_next(&draft.spec, SCHED_IMAGE, NULL);
     const int status = report(allocation_acquire(&draft, program, tell_waiting));
     if (status)
-        return status ? status : STATUS_NO_NODE;
+        return status;
     words = choose_image(&flags->draft.spec, words);
     if (!words)
-        return status ? status : STATUS_NO_NODE;
+        return STATUS_NO_NODE;
     const uint32_t node = allocation_current()->ranks[0].node;
     set_number("SHOAL_NODE", node);
     return run_attached(node, words);

@@ -103,7 +103,7 @@ static int show_services(const struct node_view *view, struct json *j, const cha
         printf("SERVICE        STATE      PROCESS RESTARTS  DETAIL\n");
     for (;;) {
         err = process_services(view->server, node_view_deadline(), position, &position, rows, sizeof rows, &length);
-        if (err || length <= 0)
+        if (err || !length)
             break;
         for (uint32_t i = 0; i < length / sizeof rows[0]; i++) {
             if (j)

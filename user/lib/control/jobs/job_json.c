@@ -304,10 +304,8 @@ err_t control_job_write(struct control *c, struct json *j, const struct job_summ
     struct control_overdue overdue = {0};
     struct node_set nodes;
     const uint32_t overdue_tasks = control_overdue_tasks(c, &overdue, &job->row);
-    if (overdue.err)
-        TRY(overdue.err);
-    else
-        TRY(control_job_spec(c, job->row.id, &stored));
+    TRY(overdue.err);
+    TRY(control_job_spec(c, job->row.id, &stored));
     TRY(read_nodes(c, &job->row, &nodes));
     TRY(control_ranks_read(c, job, &ranks));
     json_object(j, NULL);

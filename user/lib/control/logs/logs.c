@@ -71,11 +71,10 @@ static uint64_t extent_end(struct reader *r, struct extent e)
     long content = 0;
     for (long at = e.from; at < e.to && !index_read(r, e.segment, at, &record, sizeof record);
          at += (long)sizeof record + record.bytes) {
-        const bool counts = record.allocation == e.allocation && record.magic != LOG_RESUMED;
-        if (counts)
+        if (record.allocation == e.allocation && record.magic != LOG_RESUMED) {
             last = record;
-        if (counts)
             content = at + (long)sizeof record;
+        }
     }
     if (last.magic == LOG_FORMAT_1)
         return last.offset + last.bytes;
