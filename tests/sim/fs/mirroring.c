@@ -169,3 +169,29 @@ void scenario_mirror_choice(void)
     EXPECT(expect_state(4, 1, FS_HEALTHY).free_bytes > 2 * DISK_BYTES);
     OK(write_more(20));
 }
+
+/* The smallest disk is full first, and then misses far more than its reserve can hold. */
+void scenario_unmirror_full_disk(void)
+{
+    const uint32_t disks = 3 + (uint32_t)below(2);
+    start_cluster(1, DISK_BYTES, false);
+    grow_to(disks - 1);
+    add_disk(1, DISK_BYTES * 3 / 4);
+    grow_to(disks);
+    OK(write_more(1));
+    expect_state(disks, 3, FS_HEALTHY);
+    EXPECT_ERROR(write_more(150), E_FULL);
+    disk_in(1, disks - 1)->broken = true;
+    files++;
+    OK(write_file(on(1), name_of(files - 1).text, OPEN_TRUNCATE, pattern(files - 1, FILE_BYTES)));
+    OK(write_more(12));
+    disk_in(1, disks - 1)->broken = false;
+    pause_for(below(10 * SECOND));
+    OK(mirroring_switch(on(1), false));
+    if (below(2)) {
+        pause_for(below(4 * SECOND));
+        reboot();
+    }
+    expect_state(disks, 1, FS_HEALTHY);
+    OK(write_more(20));
+}

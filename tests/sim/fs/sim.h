@@ -260,6 +260,7 @@ void scenario_drained_disk(void);
 void scenario_few_nodes(void);
 void scenario_mirrored_disks(void);
 void scenario_mirror_choice(void);
+void scenario_unmirror_full_disk(void);
 void scenario_moved_disks(void);
 void scenario_largest_roster(void);
 void scenario_disk_faults(void);

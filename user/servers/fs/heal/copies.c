@@ -6,7 +6,10 @@
  *    chunk's leader. One of the two is among the stores whose sweeps end a change of the roster. The replicas that
  *    stay read their own copies in any case, so that a lost store is not erased while it has the last good one.
  * 3. The local copy is dropped last, once every target replica has one that counts.
- * 4. A failure is counted and the sweep goes on. */
+ * 4. A store keeps its copies until a change of the roster ends. In a change to fewer replicas, a full store would then
+ *    never have space for the chunks that it has missed. So one replica of each chunk drops its *surplus* copy early,
+ *    once all the others have read theirs back. Those are still a majority of the current replicas.
+ * 5. A failure is counted and the sweep goes on. */
 #include "heal/sweep.h"
 #include "quorum/chunk.h"
 #include "snapshots/versions.h"
@@ -21,7 +24,7 @@ struct copies {
     uint32_t own, good, lacking, stored;
     uint32_t asked; /* in the next step */
     err_t source;   /* of good_copy */
-    bool leads;
+    bool leads, is_surplus;
 };
 
 /* Prefers the local copy, which may be the only one and need not be on a replica. E_NOT_FOUND: it was deleted. */
@@ -109,9 +112,26 @@ static void ask_each(struct sweep *s, const struct array *batch, enum rpc_op op)
 
 /* ---- the batch ---- */
 
+/* Whether the local copy is the one of rule 4. All stores choose the same: the first that the target lacks. */
+static bool is_surplus(const struct sweep *s, const struct copies *c)
+{
+    const struct roster *roster = s->fs->roster;
+    const uint32_t leaving = c->config.current & ~c->config.target;
+    if (members_replicas(&roster->target) >= members_replicas(&roster->current) || !members_find(&roster->target, s->store))
+        return false;
+    return c->own && c->own == (leaving & -leaving) && paxos_is_quorum(c->config, ~c->own);
+}
+
+static uint32_t other_replicas(const struct copies *c)
+{
+    return (c->config.current | c->config.target) & ~c->own;
+}
+
 static uint32_t copies_to_verify(const struct sweep *s, const struct copies *c)
 {
     const uint32_t target = c->config.target;
+    if (c->is_surplus)
+        return c->good & other_replicas(c);
     if (!(c->own & target) || (c->leads && c->good & ~target))
         return c->good & target;
     const bool is_survivor = c->own & c->config.current && c->config.current != target;
@@ -122,7 +142,7 @@ static uint32_t copies_to_verify(const struct sweep *s, const struct copies *c)
 static void replicate(struct sweep *s, const struct array *batch)
 {
     EACH (struct copies, c, *batch) {
-        c->asked = c->config.target | (c->leads ? c->config.current : 0);
+        c->asked = c->config.target | (c->leads || c->is_surplus ? c->config.current : 0);
     }
     ask_each(s, batch, RPC_HAS);
     EACH (struct copies, c, *batch) {
@@ -178,7 +198,8 @@ static void conclude(struct sweep *s, const struct copies *c)
     if (c->source == E_CORRUPT) {
         judge_lost_chunk(s, c->chunk);
     } else if (!(target & ~c->good)) {
-        if (!c->own && sweep_ask(s, RPC_DELETE, c->chunk->id, NO_BYTES, NULL) != E_OK)
+        const bool drops = !c->own || (c->is_surplus && !(other_replicas(c) & ~c->good));
+        if (drops && sweep_ask(s, RPC_DELETE, c->chunk->id, NO_BYTES, NULL) != E_OK)
             s->incomplete++;
     } else if (sweep_ask(s, RPC_HAS, c->chunk->id, NO_BYTES, NULL) != E_NOT_FOUND) { /* or its writer has deleted it */
         s->incomplete++;
@@ -203,10 +224,11 @@ void copies_repair(struct sweep *s, struct slice listed)
 {
     struct array batch = {0};
     EACH (const struct listed, object, listed) {
-        const struct copies c = {.chunk = &object->head.chunk,
-                                 .config = roster_place(s->fs->roster, object->id).config,
-                                 .own = sweep_own_replica(s, object->id),
-                                 .leads = sweep_leads(s, object->id)};
+        struct copies c = {.chunk = &object->head.chunk,
+                           .config = roster_place(s->fs->roster, object->id).config,
+                           .own = sweep_own_replica(s, object->id),
+                           .leads = sweep_leads(s, object->id)};
+        c.is_surplus = is_surplus(s, &c);
         if (!sweep_check_epoch(s) && is_kept(s, c.chunk))
             array_add(&batch, SLICE_OF(c));
     }
