@@ -29,7 +29,7 @@ fs_kept_seeds = $(foreach seed,$(2),$(FS_SIM),--scenario,$(1),--numbers,plain,--
 SIM_TESTS += $(call fs_kept_seeds,faults,567 2258 2741 3254) $(call fs_kept_seeds,bad-sectors,3 6 34 3713 4413 4713) \
   $(call fs_kept_seeds,backup,36 92 413829) $(call fs_kept_seeds,snapshot-cut,112) $(call fs_kept_seeds,check-across-epochs,5 21 57) \
   $(call fs_kept_seeds,open-files,1 2) $(call fs_kept_seeds,mirror-choice,300821) $(call fs_kept_seeds,disk-faults,411958) \
-  $(FS_SIM),--scenario,write-order,--seeds,5
+  $(FS_SIM),--scenario,write-order,--seeds,5 $(FS_SIM),--scenario,unmirror-full-disk,--seeds,4
 SIM_TESTS += $(FS_SIM),--seeds,93 $(FS_FIXTURES:%=$(FS_SIM),--fixture,%) $(FS_SIM),--level,3,--fixture,$(firstword $(FS_FIXTURES)) \
   $(HASHRING_SIM)
 SIM_TESTS += $(FS_SANITIZED),--seeds,4 $(FS_SIM),--scenario,mixed,--seeds,36

@@ -3,7 +3,8 @@
 
 #define FILE_BYTES   1000u
 #define SERVER_BYTES (72u << 20) /* on a node of 256 MiB */
-#define LINEAR_RATIO 0.75
+#define CREATE_RATIO 0.9
+#define STAT_RATIO   0.75
 
 struct cost {
     double create, stat;
@@ -49,5 +50,5 @@ void scenario_scale(void)
     uint64_t seconds = reboot_missing_ten_files() / SECOND;
     printf("healthy %lu simulated seconds after a reboot that missed ten files\n", seconds);
     EXPECT(seconds < 15);
-    EXPECT(full.create * LINEAR_RATIO <= tenth.create && full.stat * LINEAR_RATIO <= tenth.stat);
+    EXPECT(full.create * CREATE_RATIO <= tenth.create && full.stat * STAT_RATIO <= tenth.stat);
 }

@@ -117,7 +117,8 @@ static bool is_surplus(const struct sweep *s, const struct copies *c)
 {
     const struct roster *roster = s->fs->roster;
     const uint32_t leaving = c->config.current & ~c->config.target;
-    if (members_replicas(&roster->target) >= members_replicas(&roster->current) || !members_find(&roster->target, s->store))
+    if (members_replicas(&roster->target) >= members_replicas(&roster->current) ||
+        !members_find(&roster->target, s->store))
         return false;
     return c->own && c->own == (leaving & -leaving) && paxos_is_quorum(c->config, ~c->own);
 }

@@ -7,7 +7,8 @@
  * 1. The allocator takes only blocks that are free in the bitmap and are not lent to a scratch file (slots.h).
  * 2. A released run stays in use until blocks_free_released, which the next checkpoint calls.
  * 3. Data of more than half a transfer takes an aligned run if one is free. All other data takes any free blocks, so
- *    fragmentation makes no space unusable.
+ *    fragmentation makes no space unusable. The pages of a run are released one by one, which leaves holes. So pages
+ *    take a run only while few blocks are free between that run and their end of the disk.
  * 4. A block that cannot be written, or does not read back, stays in use, and its data goes elsewhere. A released
  *    run that is known to be unreadable also stays in use.
  * 5. The caller has made sure that there is space (records.c). If blocks or attempts still run out, the store fails. */
@@ -17,6 +18,8 @@
 #define WRITE_ATTEMPTS  8u
 #define MOVE_ATTEMPTS   32u
 #define UNREADABLE_MAX  1024u
+#define HOLES_SHARE     4u                        /* of the free blocks, at each end of the disk */
+#define COUNTED_MAX     (8192ull * BITS_PER_PAGE) /* to count the holes among more blocks costs more than a run saves */
 #define UNREADABLE_FILL 0xdb
 
 static uint8_t *byte_of(struct format2 *v2, uint64_t block)
@@ -59,7 +62,7 @@ void bitmap_reset(struct format2 *v2)
     bitmap_clear(v2->bitmap);
     v2->free_blocks = v2->blocks;
     v2->cursors[LOWEST_BLOCK] = v2->cursors[LOWEST_RUN] = 0;
-    v2->cursors[HIGHEST_END] = v2->blocks;
+    v2->cursors[HIGHEST_END] = v2->cursors[HIGHEST_RUN_END] = v2->blocks;
     blocks_claim(v2, (struct run){0, SUPERBLOCKS});
     blocks_claim(v2, (struct run){v2->super.third_superblock, 1});
     for (uint32_t copy = 0; copy < COPIES; copy++)
@@ -92,6 +95,8 @@ void cursors_include(struct format2 *v2, struct run run)
     v2->cursors[LOWEST_BLOCK] = smaller(v2->cursors[LOWEST_BLOCK], run.first);
     v2->cursors[LOWEST_RUN] = smaller(v2->cursors[LOWEST_RUN], run.first - run.first % TRANSFER_BLOCKS);
     v2->cursors[HIGHEST_END] = larger(v2->cursors[HIGHEST_END], run.first + run.count);
+    v2->cursors[HIGHEST_RUN_END] =
+        larger(v2->cursors[HIGHEST_RUN_END], smaller(run.first + run.count + TRANSFER_BLOCKS - 1, v2->blocks));
     v2->lent.lacks_slots = false;
 }
 
@@ -149,6 +154,25 @@ static uint64_t next_free_run(struct format2 *v2)
     return 0;
 }
 
+/* 0: none. */
+static uint64_t last_free_run(struct format2 *v2)
+{
+    uint64_t *end = &v2->cursors[HIGHEST_RUN_END];
+    for (*end -= *end % TRANSFER_BLOCKS; *end && !v2->store->failed;) {
+        const uint64_t first = *end - TRANSFER_BLOCKS;
+        if (page_lacks_run(&v2->bitmap->summary[first / BITS_PER_PAGE])) {
+            *end = first - first % BITS_PER_PAGE;
+            continue;
+        }
+        if (!is_avoided(v2, first) && run_is_free(v2, first))
+            return first;
+        *end = first;
+        if (first % BITS_PER_PAGE == 0 && !(v2->lent.pages && v2->lent.pages[first / BITS_PER_PAGE]))
+            summary_to_change(v2, first)->lacks_run = true;
+    }
+    return 0;
+}
+
 /* The length of an aligned run of used or lent blocks around this one. 0: it is free, or the store has failed. */
 static uint64_t used_around(struct format2 *v2, uint64_t block)
 {
@@ -161,20 +185,86 @@ static uint64_t used_around(struct format2 *v2, uint64_t block)
     return *byte_of(v2, block) == 0xff ? 8 : block_is_used(v2, block);
 }
 
+static uint64_t lowest_free_block(struct format2 *v2)
+{
+    uint64_t *low = &v2->cursors[LOWEST_BLOCK];
+    for (uint64_t used = used_around(v2, *low); used; used = used_around(v2, *low))
+        *low += used - *low % used;
+    return *low;
+}
+
+static uint64_t highest_free_block(struct format2 *v2)
+{
+    uint64_t *end = &v2->cursors[HIGHEST_END];
+    for (uint64_t used = used_around(v2, *end - 1); used; used = used_around(v2, *end - 1))
+        *end = (*end - 1) / used * used;
+    return *end - 1;
+}
+
+/* Whether few blocks are free between two blocks, to within a word of the bitmap. */
+static bool has_few_holes(struct format2 *v2, uint64_t first, uint64_t end)
+{
+    enum { WORD_BITS = 64 };
+    const uint64_t most = v2->free_blocks / HOLES_SHARE;
+    uint64_t holes = 0;
+    if (end <= first + most || end > first + COUNTED_MAX)
+        return end <= first + most;
+    for (uint64_t at = first - first % WORD_BITS; at + WORD_BITS <= end && holes <= most && !v2->store->failed;) {
+        if (at % BITS_PER_PAGE == 0 && at + BITS_PER_PAGE <= end) {
+            holes += BITS_PER_PAGE - v2->bitmap->summary[at / BITS_PER_PAGE].used;
+            at += BITS_PER_PAGE;
+        } else {
+            uint64_t word;
+            memcpy(&word, byte_of(v2, at), sizeof word);
+            holes += (uint64_t)__builtin_popcountll(~word);
+            at += WORD_BITS;
+        }
+    }
+    return holes <= most;
+}
+
+/* The start of the highest free blocks, of which it counts at most `wanted`. */
+static uint64_t highest_free_extent(struct format2 *v2, uint64_t wanted)
+{
+    uint64_t first = highest_free_block(v2);
+    for (; wanted > 1 && !used_around(v2, first - 1) && !v2->store->failed; wanted--)
+        first--;
+    return first;
+}
+
+/* 0: there is none that rule 3 allows. */
+static uint64_t choose_run(struct format2 *v2, enum placing placing)
+{
+    if (placing == PLACE_BODY)
+        return next_free_run(v2);
+    if (placing == PLACE_LOW_RUN) {
+        const uint64_t run = next_free_run(v2);
+        return run && has_few_holes(v2, lowest_free_block(v2), run) ? run : 0;
+    }
+    if (placing != PLACE_HIGH_RUN)
+        return 0;
+    const uint64_t run = last_free_run(v2);
+    const bool is_far = run > v2->cursors[LOWEST_RUN] + v2->free_blocks / HOLES_SHARE; /* from the first copies */
+    return is_far && has_few_holes(v2, run + TRANSFER_BLOCKS, highest_free_block(v2) + 1) ? run : 0;
+}
+
+/* Where an extent begins. */
+static uint64_t choose_block(struct format2 *v2, uint64_t wanted, enum placing placing)
+{
+    uint64_t run = 0;
+    if (wanted > TRANSFER_BLOCKS / 2)
+        run = choose_run(v2, placing);
+    if (run)
+        return run;
+    if (placing == PLACE_HIGH || placing == PLACE_HIGH_RUN)
+        return highest_free_extent(v2, wanted);
+    return lowest_free_block(v2);
+}
+
 static struct extent allocate_extent(struct format2 *v2, uint64_t wanted, enum placing placing)
 {
-    struct extent extent = {wanted > TRANSFER_BLOCKS / 2 ? next_free_run(v2) : 0, 0};
-    uint64_t *low = &v2->cursors[LOWEST_BLOCK], *end = &v2->cursors[HIGHEST_END];
     ASSERT(blocks_available(v2));
-    if (placing == PLACE_HIGH) {
-        for (uint64_t used = used_around(v2, *end - 1); used; used = used_around(v2, *end - 1))
-            *end = (*end - 1) / used * used;
-        extent.first = *end - 1;
-    } else if (!extent.first) {
-        for (uint64_t used = used_around(v2, *low); used; used = used_around(v2, *low))
-            *low += used - *low % used;
-        extent.first = *low;
-    }
+    struct extent extent = {choose_block(v2, wanted, placing), 0};
     for (uint64_t at = extent.first;
          extent.count < wanted && at < v2->blocks && !block_is_used(v2, at) && !is_avoided(v2, at);
          at++, extent.count++)

@@ -83,7 +83,7 @@ static struct buffer *placed_cell(enum table table, struct cell cell, struct sli
 struct buffer *cell_place(struct store *s, enum table table, uint64_t id, uint64_t stamp, struct slice record)
 {
     struct extent extents[EXTENTS_MAX];
-    size_t count = blocks_write_new(s, part_in_blocks(table, record), PLACE_LOW, extents);
+    size_t count = blocks_write_new(s, part_in_blocks(table, record), PLACE_BODY, extents);
     return placed_cell(table, (struct cell){.id = id, .stamp = stamp}, record, extents, count);
 }
 
@@ -123,7 +123,7 @@ static size_t place_together(struct store *s, enum table table, struct change *c
         array_add(&bodies, part);
         array_grow(&bodies, blocks_for(bodies.bytes) * BLOCK_BYTES);
     }
-    blocks_write_verified(s, array_slice(&bodies), PLACE_LOW, blocks);
+    blocks_write_verified(s, array_slice(&bodies), PLACE_BODY, blocks);
     array_free(&bodies);
     for (size_t i = 0, at = 0; i < count; i++) {
         size_t block_count = blocks_for(unplaced_part(table, &changes[i]).bytes);

@@ -23,6 +23,8 @@
 #define EXTENTS_MAX 17u /* the blocks of the largest body */
 #define CELL_MAX    ((BLOCK_BYTES - sizeof(uint16_t)) / 3)
 
+#define CACHE_WAYS 4u /* see page_cache.c */
+
 #define LEAF_TAIL_BLOCKS 16u /* that the tails of one leaf may take */
 #define TAIL_PIECES      2u  /* a tail can cross into a second block */
 
@@ -103,9 +105,9 @@ struct flaw {
     uint64_t id;
 };
 
-/* Nothing is free below the first cursor, no aligned run of TRANSFER_BLOCKS below the second, and nothing from the
- * third on. */
-enum { LOWEST_BLOCK, LOWEST_RUN, HIGHEST_END, CURSORS };
+/* Nothing is free below the first cursor, no aligned run of TRANSFER_BLOCKS below the second, nothing from the third
+ * on, and no aligned run from the fourth on. */
+enum { LOWEST_BLOCK, LOWEST_RUN, HIGHEST_END, HIGHEST_RUN_END, CURSORS };
 
 /* See slots.h. */
 struct lent_slots {
@@ -123,6 +125,13 @@ struct discards {
     uint64_t due_at;            /* 0: no batch is planned */
     uint64_t pages_to_note;     /* the last so many pages are noted whole when a batch reaches them */
     bool is_unsupported;
+};
+
+/* Of the merge in progress; see new_pages.c. */
+struct new_pages {
+    struct array pages;
+    size_t unwritten;
+    size_t replaced_leaves; /* less the new ones that have taken their place */
 };
 
 struct format2 {
@@ -151,6 +160,7 @@ struct format2 {
     struct array group; /* the changes since the last commit, as they will be logged */
     uint32_t log_used, log_groups;
 
+    struct new_pages new_pages;
     struct cached_page *cache;
     size_t cache_pages;
 };
@@ -164,6 +174,13 @@ static inline uint64_t blocks_available(const struct format2 *v2)
 static inline struct slice cell_slice(const struct cell *cell)
 {
     return (struct slice){cell, sizeof *cell + cell->bytes};
+}
+
+static inline struct slice page_cells(const struct buffer *page)
+{
+    uint16_t bytes = 0;
+    slice_get(buffer_slice(page), &bytes, sizeof bytes);
+    return (struct slice){slice_from(buffer_slice(page), sizeof bytes).at, bytes};
 }
 
 static inline bool cell_has_blocks(const struct cell *cell)
@@ -190,7 +207,13 @@ bool bitmap_load(struct store *s);
 void bitmap_save(struct store *s);
 
 /* blocks.c; all but blocks_release and cursors_include block. */
-enum placing { PLACE_LOW, PLACE_HIGH /* far from the first copy */ };
+enum placing {
+    PLACE_BODY,
+    PLACE_LOW,     /* the first copy of pages, in the lowest free blocks */
+    PLACE_HIGH,    /* the second copy, far from the first */
+    PLACE_LOW_RUN, /* the same two, but in a run if one is near */
+    PLACE_HIGH_RUN
+};
 void bitmap_reset(struct format2 *v2);
 bool block_is_used(struct format2 *v2, uint64_t block);
 bool run_is_free(struct format2 *v2, uint64_t first); /* an aligned one of TRANSFER_BLOCKS */
@@ -226,6 +249,16 @@ void tails_each_run(struct format2 *v2, enum table table, struct slice cells,
 err_t tails_read(struct store *s, enum table table, struct slice cells, uint8_t *to);
 /* Blocks. Writes the tails of a new page, and adds its cells to `stored`. */
 void tails_share(struct store *s, enum table table, struct slice cells, struct array *stored);
+
+/* page_cache.c */
+struct buffer *page_cache_get(struct format2 *v2, const struct child *child); /* a reference, or NULL */
+void page_cache_put(struct format2 *v2, const struct child *child, struct buffer *page);
+void page_cache_forget(struct format2 *v2, const struct child *child);
+
+/* new_pages.c; these block. */
+/* Takes the page. The result stands for it, in another new page or as the root. */
+struct child new_pages_add(struct store *s, struct buffer *page, uint64_t records);
+void new_pages_finish(struct store *s, struct child *root); /* writes the rest, and fills in the root */
 
 /* tree.c; these block. */
 struct buffer *tree_get(struct store *s, enum table table, uint64_t id); /* the cell, or NULL */

@@ -112,7 +112,7 @@ static void move_tails(struct store *s, enum table table, struct slice cells, ui
                 sweep_note_damage(s->fs, table, cell->id);
         }
     }
-    blocks_write_verified(s, buffer_slice(tails), PLACE_LOW, blocks);
+    blocks_write_verified(s, buffer_slice(tails), PLACE_BODY, blocks);
     buffer_drop(tails);
 }
 

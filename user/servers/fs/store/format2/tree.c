@@ -6,7 +6,8 @@
  *
  * 1. A tree changes only in tree_merge, which takes changes in the order of their ids. It writes new pages and
  *    releases the old ones without overwriting them, so the last checkpoint stays whole.
- * 2. Each page is written to two different blocks, which are allocated from opposite ends of the disk and read back.
+ * 2. Each page is written to two different blocks, which are allocated from opposite ends of the disk and read back
+ *    (new_pages.c).
  * 3. A copy is used only if it matches the checksum in its parent, or for a root, in the superblock.
  * 4. A read that finds a flaw records it, and the next commit replaces the page.
  * 5. A lost page reads as empty, but the ids that it covers are first put in doubt (doubt.c). The page is not read
@@ -45,25 +46,6 @@ static struct node child_of(const struct node *parent, struct slice cells, const
     ASSERT(cell->kind == CELL_CHILD && parent->height > 1);
     return (struct node){parent->table, parent->height - 1, *(const struct child *)cell->payload,
                          cell == cells.at ? parent->first : cell->id, is_last ? parent->last : next->id - 1};
-}
-
-static struct slice cells_of(const struct buffer *page)
-{
-    uint16_t bytes = 0;
-    slice_get(buffer_slice(page), &bytes, sizeof bytes);
-    return (struct slice){slice_from(buffer_slice(page), sizeof bytes).at, bytes};
-}
-
-static struct cached_page *cache_slot(const struct store *s, const struct child *child)
-{
-    return &s->v2->cache[child->checksum % s->v2->cache_pages];
-}
-
-static void cache_page(struct store *s, const struct child *child, struct buffer *page)
-{
-    struct cached_page *slot = cache_slot(s, child);
-    buffer_drop(slot->page);
-    *slot = (struct cached_page){child->blocks[0], child->checksum, buffer_hold(page)};
 }
 
 static struct buffer *read_copy(struct store *s, const struct child *child, uint32_t copy)
@@ -108,9 +90,8 @@ static void note_loss(struct store *s, const struct node *node)
 /* NULL if the page is empty or lost. */
 static struct buffer *load(struct store *s, const struct node *node, bool scrubs)
 {
-    const struct cached_page *slot = cache_slot(s, &node->child);
-    bool cached = slot->block == node->child.blocks[0] && slot->checksum == node->child.checksum, flawed = false;
-    struct buffer *page = cached ? buffer_hold(slot->page) : NULL;
+    struct buffer *page = page_cache_get(s->v2, &node->child);
+    bool flawed = false;
     if (!node->child.blocks[0] || (page && !scrubs))
         return page;
     if (!page && is_lost(s, &node->child))
@@ -126,7 +107,7 @@ static struct buffer *load(struct store *s, const struct node *node, bool scrubs
     if (flawed && !s->failed)
         note_flaw(s, node);
     if (page)
-        cache_page(s, &node->child, page);
+        page_cache_put(s->v2, &node->child, page);
     else if (!s->failed)
         note_loss(s, node);
     return page;
@@ -137,7 +118,7 @@ struct buffer *tree_get(struct store *s, enum table table, uint64_t id)
     struct buffer *found = NULL;
     for (struct node node = root_of(s, table); node.height;) {
         struct buffer *page = load(s, &node, false);
-        struct slice cells = cells_of(page);
+        struct slice cells = page_cells(page);
         const struct cell *best = NULL;
         EACH_CELL(cell, cells)
         {
@@ -156,7 +137,7 @@ struct buffer *tree_get(struct store *s, enum table table, uint64_t id)
 static bool walk_node(const struct walk *w, const struct node *node)
 {
     struct buffer *page = load(w->store, node, w->selection.scrubs);
-    struct slice cells = cells_of(page);
+    struct slice cells = page_cells(page);
     bool goes_on = !w->store->failed;
     for (uint32_t copy = 0; copy < COPIES && w->claims && node->child.blocks[0]; copy++)
         blocks_claim(w->store->v2, (struct run){node->child.blocks[copy], 1});
@@ -198,7 +179,7 @@ void trees_rebuild_bitmap(struct store *s)
 static void write_page(struct store *s, struct slice cells, struct array *parent)
 {
     struct cell reference = {((const struct cell *)cells.at)->id, 0, sizeof(struct child), CELL_CHILD};
-    struct child child = {0};
+    uint64_t records = 0;
     uint16_t bytes = (uint16_t)cells.bytes;
     struct buffer *page = buffer_new(BLOCK_BYTES);
     memset(page->data, 0, BLOCK_BYTES);
@@ -208,17 +189,9 @@ static void write_page(struct store *s, struct slice cells, struct array *parent
     {
         ASSERT(cell == cells.at || cell->id > reference.id);
         reference.stamp = larger(reference.stamp, cell->stamp);
-        child.records += cell->kind == CELL_CHILD ? ((const struct child *)cell->payload)->records : 1;
+        records += cell->kind == CELL_CHILD ? ((const struct child *)cell->payload)->records : 1;
     }
-    child.checksum = checksum(buffer_slice(page), 0);
-    for (uint32_t copy = 0; copy < COPIES; copy++) {
-        uint64_t block = 0;
-        blocks_write_verified(s, buffer_slice(page), copy ? PLACE_HIGH : PLACE_LOW, &block);
-        child.blocks[copy] = block;
-    }
-    ASSERT(s->failed || child.blocks[0] != child.blocks[1]);
-    cache_page(s, &child, page);
-    buffer_drop(page);
+    const struct child child = new_pages_add(s, page, records);
     array_add(parent, SLICE_OF(reference));
     array_add(parent, SLICE_OF(child));
 }
@@ -297,8 +270,11 @@ static bool add_changes(struct slice changes, uint64_t id, struct array *merged)
 static void merge_node(struct store *s, const struct node *node, struct slice changes, struct array *merged)
 {
     struct buffer *page = load(s, node, false);
-    struct slice cells = cells_of(page);
+    struct slice cells = page_cells(page);
     struct array below = {0};
+    page_cache_forget(s->v2, &node->child);
+    if (page && node->height == 1)
+        s->v2->new_pages.replaced_leaves++;
     for (uint32_t copy = 0; copy < COPIES && node->child.blocks[0]; copy++)
         blocks_release(s->v2, (struct run){node->child.blocks[copy], 1});
     tails_each_run(s->v2, node->table, cells, blocks_release);
@@ -342,6 +318,7 @@ void tree_merge(struct store *s, enum table table, struct slice changes)
     struct tree tree = {0};
     if (cells.bytes)
         tree = (struct tree){height - 1, *(const struct child *)((const struct cell *)cells.at)->payload};
+    new_pages_finish(s, &tree.root);
     s->v2->super.trees[table] = tree;
     array_free(&cells);
 }
