@@ -16,16 +16,23 @@ struct inode inode_new(uint32_t type, uint32_t mode)
     return inode;
 }
 
-err_t inode_decode(struct value *value, struct inode *inode)
+static err_t decode_without_fields(struct value *value, struct inode *inode)
 {
     *inode = inode_new(FILE_DIRECTORY, 0777);
     inode->value = value;
     if (!value->payload.bytes) /* these two exist before their first change */
         return value_register(value) == ROOT_INODE || value->id == RENAME_REGISTER ? E_OK : E_GONE;
-    if (record_type(value) == RECORD_NONE || record_type(value) > RECORD_SHARD)
-        return E_NOT_SUPPORTED;
-    if (!slice_get(value->payload, &inode->fields, sizeof inode->fields))
-        return E_CORRUPT;
+    return record_type(value) == RECORD_NONE || record_type(value) > RECORD_SHARD ? E_NOT_SUPPORTED : E_CORRUPT;
+}
+
+err_t inode_decode(struct value *value, struct inode *inode)
+{
+    const uint32_t type = record_type(value);
+    if (type == RECORD_NONE || type > RECORD_SHARD || !slice_get(value->payload, &inode->fields, sizeof inode->fields))
+        return decode_without_fields(value, inode);
+    inode->value = value;
+    for (size_t i = 0; i < PARTS; i++)
+        inode->parts[i] = NO_BYTES;
     const uint8_t *at = (const uint8_t *)value->payload.at + sizeof inode->fields;
     const uint8_t *end = (const uint8_t *)value->payload.at + value->payload.bytes;
     for (size_t i = 0; i < PARTS && (i < REQUIRED_PARTS || at < end); i++) {

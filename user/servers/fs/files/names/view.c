@@ -9,11 +9,12 @@
 #define DANGLING_ATTEMPTS 6u /* a reference to a missing inode is a race at first, then damage */
 #define POLITE_ATTEMPTS   9u /* after which an operation overtakes other writers */
 #define SHORT_PATH_ITEMS  12u
+#define SPARE_ITEMS       8u
 
 struct view_item {
     struct inode inode;     /* first, so that it leads back to the item */
     struct view_item *next; /* ordered by id, so that transactions rarely abort each other */
-    bool validated, changed, touched, has_turn;
+    bool validated, changed, touched, has_turn, is_spare;
 };
 
 static bool needs_validation(const struct view_item *item)
@@ -85,6 +86,35 @@ static err_t fetch(struct view *view, uint64_t id, struct value **value, bool *f
     return record_read(view->fs, id, value);
 }
 
+static void free_item(struct view_item *item)
+{
+    value_drop(item->inode.value);
+    if (!item->is_spare)
+        release(item);
+}
+
+/* Takes the value. */
+static err_t add_item(struct view *view, struct view_item **link, struct value *value, bool is_validated)
+{
+    const bool is_spare = view->spares_taken < SPARE_ITEMS;
+    struct view_item *item = is_spare ? &view->spare[view->spares_taken++] : host_resize(NULL, sizeof *item);
+    item->is_spare = is_spare;
+    const err_t err = inode_decode(value, &item->inode);
+    if (err) {
+        free_item(item);
+        return err;
+    }
+    const struct inode_fields *fields = &item->inode.fields;
+    if (fields->header.type == RECORD_SHARD || fields->header.type == FILE_DIRECTORY)
+        register_keep(view->fs, value->id);
+    /* A split shard changes only when its children are deleted, which their validation shows. */
+    item->validated = is_validated || (fields->header.type == RECORD_SHARD && fields->children);
+    item->changed = item->touched = item->has_turn = false;
+    item->next = *link;
+    *link = item;
+    return E_OK;
+}
+
 err_t view_get_in(struct view *view, uint32_t snapshot, uint64_t id, struct inode **inode)
 {
     const uint64_t alias = alias_of(snapshot, id);
@@ -92,24 +122,15 @@ err_t view_get_in(struct view *view, uint32_t snapshot, uint64_t id, struct inod
     while (*link && (*link)->inode.value->id < alias)
         link = &(*link)->next;
     if (!*link || (*link)->inode.value->id != alias) {
-        struct view_item item = {.next = *link, .validated = true};
         struct value *value;
+        bool is_validated = true;
         if (snapshot)
             TRY(frozen_read(view->fs, snapshot, id, &value));
         else if (id_is_alias(id))
             TRY(frozen_read_alias(view->fs, id, &value));
         else
-            TRY(fetch(view, id, &value, &item.validated));
-        err_t err = inode_decode(value, &item.inode);
-        if (err) {
-            value_drop(value);
-            return err;
-        }
-        if (item.inode.fields.header.type == RECORD_SHARD || item.inode.fields.header.type == FILE_DIRECTORY)
-            register_keep(view->fs, alias);
-        /* A split shard changes only when its children are deleted, which their validation shows. */
-        item.validated |= item.inode.fields.header.type == RECORD_SHARD && item.inode.fields.children;
-        *link = memcpy(host_resize(NULL, sizeof item), &item, sizeof item);
+            TRY(fetch(view, id, &value, &is_validated));
+        TRY(add_item(view, link, value, is_validated));
     }
     *inode = &(*link)->inode;
     return E_OK;
@@ -244,8 +265,7 @@ static void view_end(struct view *view)
 {
     for (struct view_item *item = view->items, *next; item; item = next) {
         next = item->next;
-        value_drop(item->inode.value);
-        release(item);
+        free_item(item);
     }
     EACH (struct array, buffer, view->buffers) {
         array_free(buffer);
@@ -257,11 +277,13 @@ static err_t repeat(struct fs *fs, struct queue_place *place, err_t (*operation)
 {
     uint32_t lease = fs->lease.generation;
     struct retry retry = retry_for(CONTENTION_PATIENCE);
+    struct view_item spare[SPARE_ITEMS];
     for (uint32_t dangling = 0; dangling < DANGLING_ATTEMPTS;) {
         const uint64_t began_at = host_now();
         struct view view = {.fs = fs,
                             .lease = lease,
                             .place = place,
+                            .spare = spare,
                             .uncached = retry.attempts > 0,
                             .gives_way = retry.attempts < POLITE_ATTEMPTS};
         err_t err = confirm(&view, operation(&view, context));

@@ -13,6 +13,8 @@ struct view {
     struct queue_place *place;    /* which outlasts the attempt; see quorum/queues.h */
     bool is_in_front, has_queued; /* for the first directory that it changes; it had to ask for that */
     struct view_item *items;
+    struct view_item *spare; /* the first items need no heap */
+    uint32_t spares_taken;
     struct array buffers;
 };
 
