@@ -145,6 +145,8 @@ struct block *blocks_enter(struct file *file, uint64_t index); /* before data is
 /* With `upload`, completed blocks are sent to their replicas at once. */
 err_t blocks_write(struct file *file, uint64_t offset, struct slice data, bool upload);
 err_t blocks_read(struct file *file, uint64_t offset, uint8_t *to, size_t bytes);
+/* The chunk that holds all these bytes as a read must see them, or NULL if there is none. */
+err_t blocks_share(struct file *file, uint64_t offset, size_t bytes, struct buffer **chunk);
 /* Without the uncommitted writes. */
 err_t inode_read_bytes(struct fs *fs, const struct inode *inode, uint64_t offset, void *to, size_t bytes);
 /* Advances to the first committed block that is no hole; UINT64_MAX: there is none. */

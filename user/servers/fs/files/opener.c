@@ -17,6 +17,7 @@ struct read_request {
     uint64_t offset;
     void *to;
     uint32_t bytes, count;
+    struct buffer *chunk; /* not NULL: it has the bytes, and `to` does not */
 };
 
 struct change_request {
@@ -235,27 +236,47 @@ static err_t try_read(struct file *file, void *context)
         return E_STALE_FENCE;
     uint64_t size = file_size(file, &file->inode);
     r->count = r->offset < size ? (uint32_t)smaller(r->bytes, size - r->offset) : 0;
+    TRY(blocks_share(file, r->offset, r->count, &r->chunk));
+    if (r->chunk)
+        return E_OK;
     return blocks_read(file, r->offset, r->to, r->count);
 }
 
-err_t opener_read(struct opener *o, uint64_t offset, void *to, uint32_t bytes, uint32_t *count)
+err_t opener_read_shared(struct opener *o, uint64_t offset, void *to, uint32_t bytes, struct slice *data,
+                         struct buffer **chunk)
 {
+    *data = NO_BYTES;
+    *chunk = NULL;
     TRY(check_access(o, OPEN_READ));
     struct file *file = o->file;
     err_t err = opener_enter_to_read(o, offset, bytes);
     if (file->appended.bytes)
         file_commit(file);
-    struct read_request r = {offset_of(o, offset), to, bytes, 0};
+    struct read_request r = {offset_of(o, offset), to, bytes, 0, NULL};
     if (!err)
         err = file_retry(file, try_read, &r);
     if (!err)
         blocks_read_ahead(file, r.offset, r.count);
-    if (!err && file->mapping)
+    if (!err && file->mapping && !r.chunk)
         mapping_add_stores(file, r.offset, to, r.count);
     if (!err && offset == FILE_OFFSET_OWN)
         o->position += r.count;
-    *count = r.count;
+    ASSERT(!err || !r.chunk);
+    *data = (struct slice){r.chunk ? slice_from(chunk_data(r.chunk), r.offset % CHUNK_BYTES).at : to, r.count};
+    *chunk = r.chunk;
     return leave(o, err);
+}
+
+err_t opener_read(struct opener *o, uint64_t offset, void *to, uint32_t bytes, uint32_t *count)
+{
+    struct slice data;
+    struct buffer *chunk;
+    const err_t err = opener_read_shared(o, offset, to, bytes, &data, &chunk);
+    if (chunk)
+        host_copy(to, data);
+    buffer_drop(chunk);
+    *count = (uint32_t)data.bytes;
+    return err;
 }
 
 static err_t untold_failure(const struct file *file, uint32_t *told)

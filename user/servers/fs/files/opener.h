@@ -42,6 +42,9 @@ err_t opener_enter_to_read(const struct opener *o, uint64_t offset, uint64_t byt
 err_t opener_link(struct opener *o, const struct caller *caller, const char *to);
 err_t opener_close(struct opener *o);
 err_t opener_read(struct opener *o, uint64_t offset, void *to, uint32_t bytes, uint32_t *count);
+/* The same, but it may spare the copy. `data` then lies in `chunk`, which the caller drops. Otherwise that is NULL. */
+err_t opener_read_shared(struct opener *o, uint64_t offset, void *to, uint32_t bytes, struct slice *data,
+                         struct buffer **chunk);
 err_t opener_write(struct opener *o, uint64_t offset, struct slice data, struct origin origin);
 err_t opener_seek(struct opener *o, int64_t offset, uint32_t whence);
 err_t opener_truncate(struct opener *o, uint64_t bytes, struct origin origin);

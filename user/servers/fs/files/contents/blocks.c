@@ -302,6 +302,25 @@ err_t blocks_read(struct file *file, uint64_t offset, uint8_t *to, size_t bytes)
     return E_OK;
 }
 
+err_t blocks_share(struct file *file, uint64_t offset, size_t bytes, struct buffer **chunk)
+{
+    const uint64_t index = offset / CHUNK_BYTES, end = offset % CHUNK_BYTES + bytes;
+    uint64_t id = 0;
+    struct buffer *found;
+    *chunk = NULL;
+    if (!bytes || end > CHUNK_BYTES || blocks_find(file, index) || file->inode.patches.bytes || file->mapping)
+        return E_OK;
+    TRY(tree_find(file->fs, &file->inode, 0, index, &id));
+    if (!id || id & CHUNK_DELTA)
+        return E_OK;
+    TRY(chunk_read(file->fs, id, &found));
+    if (chunk_data(found).bytes >= end)
+        *chunk = found;
+    else
+        buffer_drop(found);
+    return E_OK;
+}
+
 err_t inode_read_bytes(struct fs *fs, const struct inode *inode, uint64_t offset, void *to, size_t bytes)
 {
     return blocks_read(&(struct file){.fs = fs, .inode = *inode}, offset, to, bytes);

@@ -178,43 +178,46 @@ void badges_await_closes(uint64_t inode, uint64_t caller, uint64_t deadline)
         host_wait(&closed, deadline);
 }
 
-static err_t read_to_scratch(struct request *r, uint64_t offset, uint64_t bytes, uint32_t *count)
-{
-    TRY(opener_read(opener_of(r), offset, request_scratch(r), (uint32_t)bytes, count));
-    return events_after(E_OK, opener_of(r), *count ? IN_ACCESS : 0);
-}
-
 static err_t write_slice(struct request *r, uint64_t offset, struct slice data)
 {
     struct opener *o = opener_of(r);
     return events_after(opener_write(o, offset, data, request_origin(r)), o, data.bytes ? IN_MODIFY : 0);
 }
 
-static err_t copy_lent_now(const struct request *r, uint32_t bytes, bool to_caller)
-{
-    if (to_caller)
-        return lent_write(r->reply, 0, request_scratch(r), bytes);
-    return lent_read(r->reply, 0, request_scratch(r), bytes);
-}
-
-/* Between the scratch memory and the caller's. */
-static err_t copy_lent(const struct request *r, uint32_t bytes, bool to_caller)
+/* From the caller's memory to the scratch memory. */
+static err_t take_lent(const struct request *r, uint32_t bytes)
 {
     if (bytes < PARALLEL_COPY_BYTES)
-        return copy_lent_now(r, bytes, to_caller);
-    return UNLOCKED(copy_lent_now(r, bytes, to_caller));
+        return lent_read(r->reply, 0, request_scratch(r), bytes);
+    return UNLOCKED(lent_read(r->reply, 0, request_scratch(r), bytes));
+}
+
+static err_t fill_lent(const struct request *r, struct slice data)
+{
+    if (data.bytes < PARALLEL_COPY_BYTES)
+        return lent_write(r->reply, 0, data.at, data.bytes);
+    return UNLOCKED(lent_write(r->reply, 0, data.at, data.bytes));
 }
 
 static err_t on_read(struct request *r, const struct file_read_in *in, struct file_read_out *out)
 {
+    const uint32_t bytes = (uint32_t)smaller(in->count, FILE_READ_DATA_MAX);
     out->data = request_scratch(r);
-    return read_to_scratch(r, in->offset, smaller(in->count, FILE_READ_DATA_MAX), &out->data_length);
+    TRY(opener_read(opener_of(r), in->offset, request_scratch(r), bytes, &out->data_length));
+    return events_after(E_OK, opener_of(r), out->data_length ? IN_ACCESS : 0);
 }
 
 static err_t on_read_bulk(struct request *r, const struct file_read_bulk_in *in, struct file_read_bulk_out *out)
 {
-    TRY(read_to_scratch(r, in->offset, smaller(in->data_length, IPC_LENT_MAX), &out->count));
-    return copy_lent(r, out->count, true);
+    const uint32_t bytes = (uint32_t)smaller(in->data_length, IPC_LENT_MAX);
+    struct slice data;
+    struct buffer *chunk;
+    TRY(opener_read_shared(opener_of(r), in->offset, request_scratch(r), bytes, &data, &chunk));
+    out->count = (uint32_t)data.bytes;
+    (void)events_after(E_OK, opener_of(r), data.bytes ? IN_ACCESS : 0);
+    const err_t err = fill_lent(r, data);
+    buffer_drop(chunk);
+    return err;
 }
 
 static err_t on_write(struct request *r, const struct file_write_in *in, struct file_write_out *out)
@@ -226,7 +229,7 @@ static err_t on_write(struct request *r, const struct file_write_in *in, struct 
 static err_t on_write_bulk(struct request *r, const struct file_write_bulk_in *in, struct file_write_bulk_out *out)
 {
     out->written = (uint32_t)smaller(in->data_length, IPC_LENT_MAX);
-    TRY(copy_lent(r, out->written, false));
+    TRY(take_lent(r, out->written));
     return write_slice(r, in->offset, (struct slice){request_scratch(r), out->written});
 }
 
