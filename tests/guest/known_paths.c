@@ -1,6 +1,7 @@
 /* known_paths [STOP]: checks what a program learns about its image without a message against the server's answers,
  * which relative paths get. It needs /many/file-number-N with the text N, and /app/random. With STOP it goes on reading
- * one file of the image until that path exists. With --ask it only says whether the server offers its table. */
+ * one file of the image until that path exists. With --ask it only says whether the server offers its table.
+ * With --full it only forks in a layer that has all the open files that it may have. */
 #define _GNU_SOURCE
 #include <err.h>
 #include <errno.h>
@@ -17,6 +18,7 @@
 #include <string.h>
 #include <sys/file.h>
 #include <sys/inotify.h>
+#include <sys/resource.h>
 #include <sys/stat.h>
 #include <sys/time.h>
 #include <sys/wait.h>
@@ -25,6 +27,7 @@
 #define CHECK(condition) ((condition) ? (void)0 : err(1, "line %d: %s", __LINE__, #condition))
 
 enum { RANDOM_BYTES = 300001, PIECE_BYTES = 4099, WARM_ROUNDS = 16, FORKS = 15, HANG_S = 60, SIGNALS = 200 };
+enum { DESCRIPTORS = 20000 }; /* more than a layer allows */
 
 static int root;
 static char expected[RANDOM_BYTES], got[RANDOM_BYTES + 1];
@@ -153,15 +156,55 @@ static void changes_of_open_files(void)
     CHECK(!rename("/etc/away", "/etc/conf.d"));
 }
 
-static void child_shares_the_position(void)
+static void child_shares_the_position(int fd)
 {
     int status;
-    const int fd = open_known(numbered(123));
     CHECK(read(fd, got, 1) == 1);
     if (!fork())
         _exit(read(fd, got, 1) != 1 || got[0] != '2');
     CHECK(wait(&status) > 0 && !status);
     expect_rest(fd, "3");
+}
+
+/* Returns a process that keeps as many files open as the server allows. `known` selects the request. */
+static pid_t start_holder(bool known)
+{
+    int ends[2];
+    struct stat status;
+    CHECK(!pipe(ends) && !stat(numbered(5), &status));
+    const pid_t holder = fork();
+    if (!holder) {
+        handle_t file;
+        CHECK(!setrlimit(RLIMIT_NOFILE, &(struct rlimit){DESCRIPTORS, DESCRIPTORS}));
+        while (!known && openat(root, numbered(5) + 1, O_RDONLY) >= 0)
+            continue;
+        while (known && !images_open_known(shoal_root(), DEADLINE_NEVER, (uint32_t)status.st_ino, numbered(5), &file))
+            continue;
+        CHECK(write(ends[1], "", 1) == 1);
+        pause();
+    }
+    CHECK(holder > 0 && !close(ends[1]) && read(ends[0], got, 1) == 1 && !close(ends[0]));
+    return holder;
+}
+
+static void stop_holder(pid_t holder)
+{
+    CHECK(!kill(holder, SIGKILL) && waitpid(holder, NULL, 0) == holder);
+}
+
+static void fork_in_a_full_layer(void)
+{
+    const pid_t ordinary = start_holder(false);
+    CHECK(openat(root, numbered(5) + 1, O_RDONLY) < 0 && errno == EMFILE);
+    child_shares_the_position(open_known(numbered(123)));
+    const pid_t of_reserve = start_holder(true);
+    const int fd = open_known(numbered(123));
+    CHECK(fork() < 0 && errno == ENOMEM);
+    stop_holder(of_reserve);
+    stop_holder(ordinary);
+    while (openat(root, numbered(5) + 1, O_RDONLY) < 0) /* the server closes their files one by one */
+        CHECK(errno == EMFILE);
+    child_shares_the_position(fd);
 }
 
 /* Each child uses every descriptor, also one that the other thread was just opening at the server. */
@@ -259,6 +302,10 @@ int main(int count, char **words)
         return puts(refusal ? "refused" : "offered") < 0;
     }
     root = open("/", O_RDONLY | O_DIRECTORY);
+    if (count > 1 && !strcmp(words[1], "--full")) {
+        fork_in_a_full_layer();
+        return puts("shared") < 0;
+    }
     CHECK(read(openat(root, "app/random", O_RDONLY), expected, RANDOM_BYTES) == RANDOM_BYTES);
     const int random = open_known("/app/random"), changed_later = open_known(numbered(99));
     read_in_pieces(random);
@@ -274,7 +321,7 @@ int main(int count, char **words)
     }
     write_text(numbered(99), O_APPEND, "!");
     expect_rest(changed_later, "99!");
-    child_shares_the_position();
+    child_shares_the_position(open_known(numbered(123)));
     threads_fork_at_once();
     signals_leave_the_file_usable();
     only_the_root_grants_the_image();

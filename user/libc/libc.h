@@ -73,7 +73,8 @@ bool libc_fd_is_regular(int fd);
 /* As shoal_fd_handle, for a caller that passes the handle to no other process. */
 handle_t libc_fd_handle(int fd);
 /* Blocks. Before fork, and afterwards in the child: no open file is private any more. */
-void libc_fd_share_all(void);
+err_t libc_fd_share_all(void); /* E_FULL, E_NO_MEMORY: a known file got no handle */
+void libc_fd_leave_root(void); /* known files need their root */
 void libc_fd_forked(void);
 /* A descriptor for a new open file, at least `lowest`; takes the handle over, also on failure (-1 and errno). */
 int fd_open(handle_t handle, uint32_t kind, int flags, int lowest);

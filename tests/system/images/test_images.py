@@ -117,6 +117,10 @@ def test_what_a_program_knows_of_its_image_follows_each_change(cluster):
     assert [inside(cluster, "known_paths").split() for _ in range(2)] == [["ready", "intact"]] * 2
 
 
+def test_fork_in_a_full_layer_shares_the_position_or_fails(cluster):
+    assert inside(cluster, "known_paths --full").split() == ["shared"]
+
+
 def test_a_program_that_reads_its_image_by_itself_moves(cluster):
     sh(cluster, "run --job --name knows --movable --image box known_paths /data/knows.stop")
     cluster.wait_until(lambda: sh(cluster, "job logs knows"), "the task to begin", HANG_S)

@@ -78,7 +78,7 @@ err_t descriptors_copy(struct descriptors *out, int at_least)
     libc_unlock();
     for (int fd = 0; fd < count; fd++)
         if (out->at[fd].file)
-            libc_position_share(out->at[fd].file);
+            (void)libc_position_share(out->at[fd].file); /* without a handle, passing it on fails */
     return E_OK;
 }
 
@@ -93,15 +93,29 @@ static int next_local(int fd)
     return found;
 }
 
-void libc_fd_share_all(void)
+err_t libc_fd_share_all(void)
 {
+    err_t shortage = E_OK;
     for (int fd = next_local(0); fd >= 0; fd = next_local(fd + 1)) {
         struct open_file *file = file_for_reading(fd);
         if (!file)
             continue;
-        libc_position_share(file);
+        const err_t err = libc_position_share(file);
+        if (err == E_FULL || err == E_NO_MEMORY) /* after any other error, no process can use the file */
+            shortage = err;
         file_release(file);
     }
+    return shortage;
+}
+
+void libc_fd_leave_root(void)
+{
+    (void)libc_fd_share_all();
+    libc_lock();
+    for (int fd = 0; fd < end; fd++)
+        if (table[fd].file && file_is_known(table[fd].file))
+            known_file_abandon(table[fd].file->known);
+    libc_unlock();
 }
 
 /* Another thread may have opened a file during the fork. */
@@ -162,7 +176,7 @@ struct open_file *file_of(int fd)
         return NULL;
     if (file->ahead || file->read_in_a_row)
         read_ahead_end(file);
-    libc_position_give_back(file);
+    (void)libc_position_give_back(file); /* without a handle, its use fails */
     return file;
 }
 

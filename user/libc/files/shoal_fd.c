@@ -15,7 +15,7 @@ static handle_t handle_of(int fd, bool shares)
     if (!file)
         return HANDLE_NONE;
     if (shares)
-        libc_position_share(file);
+        (void)libc_position_share(file); /* if that fails, it has no handle */
     handle_t handle = file->handle;
     file_release(file); /* the descriptor still holds it */
     return handle;

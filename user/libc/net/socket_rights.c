@@ -11,9 +11,10 @@ static int attach(struct open_file *file, int fd, uint32_t *parcel)
     struct open_file *passed = file_of(fd);
     if (!passed)
         return EBADF;
-    libc_position_share(passed);
     uint64_t properties = (uint64_t)passed->kind << 32 | (uint32_t)passed->flags;
-    err_t err = socket_attach(file->handle, DEADLINE_NEVER, *parcel, properties, passed->handle, parcel);
+    err_t err = libc_position_share(passed);
+    if (!err)
+        err = socket_attach(file->handle, DEADLINE_NEVER, *parcel, properties, passed->handle, parcel);
     file_release(passed);
     if (err == E_FULL)
         return ETOOMANYREFS;

@@ -102,7 +102,8 @@ static pid_t fork_held(const struct clone_loan *loan)
 {
     struct new_child child;
     read_ahead_end_all();
-    libc_fd_share_all();
+    if (libc_fd_share_all()) /* the child would get a position of its own */
+        return libc_fail(ENOMEM);
     if (libc_result(child_create(&child)))
         return -1;
     library_state_lock();

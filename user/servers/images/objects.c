@@ -12,6 +12,7 @@
 #define VISITED_INODES (LAYER_NEW_INODES + LAYER_NEW_INODES / 2) /* no new directory reaches these */
 #define VISITED_LAYERS (1u << 29)
 #define OPEN_FILES_MAX 16384u /* of one root */
+#define KNOWN_RESERVE  4096u  /* more for known files, so that a program can fork in a layer that another has filled */
 #define CALLER_RIGHTS  (RIGHT_CALL | RIGHT_DUP | RIGHT_TRANSFER | RIGHT_INFO)
 
 struct slot {
@@ -74,11 +75,15 @@ static struct object *take_out(uint64_t badge)
 
 err_t object_create(struct layer *l, struct entry *e, uint32_t flags, handle_t *handle_out)
 {
-    struct object *o = l->badges <= OPEN_FILES_MAX ? malloc(sizeof *o) : NULL;
+    const uint32_t most = OPEN_FILES_MAX + (flags & OBJECT_KNOWN ? KNOWN_RESERVE : 0);
+    struct object *o = l->badges <= most ? malloc(sizeof *o) : NULL;
     if (!o)
         return E_FULL;
-    *o = (struct object){
-        .layer = l, .entry = e, .flags = flags & ~OBJECT_VISIT, .holds = 1, .is_visit = flags & OBJECT_VISIT};
+    *o = (struct object){.layer = l,
+                         .entry = e,
+                         .flags = flags & ~(OBJECT_VISIT | OBJECT_KNOWN),
+                         .holds = 1,
+                         .is_visit = flags & OBJECT_VISIT};
     uint64_t badge = enter(o);
     err_t err = E_NO_MEMORY;
     if (badge)

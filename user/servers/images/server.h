@@ -29,6 +29,7 @@ struct object {
 
 /* For object_create, beside enum open_flags. */
 #define OBJECT_VISIT (1u << 31)
+#define OBJECT_KNOWN (1u << 30) /* a program has it open already, as a known file */
 
 /* A thread that serves. Handlers run with the mutex of their object's layer. */
 struct worker {

@@ -7,6 +7,7 @@
  * 4. A known file (known_paths.h) begins with its position held, and gets a handle before it gives that back.
  * 5. A checkpoint needs nothing, because the position is in the process's memory. */
 #include <base/assert.h>
+#include <base/try.h>
 #include <idl/file.h>
 #include <unistd.h>
 
@@ -57,16 +58,16 @@ bool libc_position_enter(struct open_file *file)
     return false;
 }
 
-/* With the lock. If it fails, the file has no handle or no server, so its next use fails too. */
-static void tell_server(struct open_file *file)
+/* With the lock. It fails if a known file gets no handle. If the seek fails, the file's next use fails too. */
+static err_t tell_server(struct open_file *file)
 {
     struct file_position *p = &file->position;
     uint64_t unused;
-    if (known_file_open(file))
-        return;
+    TRY(known_file_open(file));
     if (p->told != p->value)
         (void)file_seek(file->handle, DEADLINE_NEVER, (int64_t)p->value, SEEK_SET, &unused);
     p->told = p->value;
+    return E_OK;
 }
 
 void libc_position_leave(struct open_file *file, size_t bytes_read)
@@ -75,7 +76,7 @@ void libc_position_leave(struct open_file *file, size_t bytes_read)
     ASSERT(is_held(p));
     p->value += bytes_read;
     if (p->value / TELL_BYTES != (p->value - bytes_read) / TELL_BYTES)
-        tell_server(file);
+        (void)tell_server(file);
     os_mutex_unlock(&p->lock);
 }
 
@@ -96,28 +97,30 @@ bool libc_position_seek(struct open_file *file, int64_t offset, int whence, uint
     return is_done;
 }
 
-void libc_position_give_back(struct open_file *file)
+err_t libc_position_give_back(struct open_file *file)
 {
     struct file_position *p = &file->position;
     if (!is_held(p))
-        return;
+        return E_OK;
     volatile struct signal_control *control = signal_control_of(os_ipc_buffer());
     signals_hold();
     const uint32_t interrupt = control->interrupt;
     control->interrupt = INTERRUPT_NEVER; /* the caller may be one that signals interrupt, such as flock */
     os_mutex_lock(&p->lock);
+    err_t err = E_OK;
     if (is_held(p))
-        tell_server(file);
+        err = tell_server(file);
     set_held(p, file_is_known(file));
     os_mutex_unlock(&p->lock);
     control->interrupt = interrupt;
     signals_release();
+    return err;
 }
 
-void libc_position_share(struct open_file *file)
+err_t libc_position_share(struct open_file *file)
 {
     __atomic_store_n(&file->position.is_private, false, __ATOMIC_SEQ_CST);
-    libc_position_give_back(file);
+    return libc_position_give_back(file);
 }
 
 bool libc_position_is_local(const struct open_file *file)

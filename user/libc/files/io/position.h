@@ -19,9 +19,10 @@ bool libc_position_enter(struct open_file *file);
 void libc_position_leave(struct open_file *file, size_t bytes_read);
 /* False: the server must be asked. */
 bool libc_position_seek(struct open_file *file, int64_t offset, int whence, uint64_t *position_out);
-/* Both block. The second is called before another process gets the open file. */
-void libc_position_give_back(struct open_file *file);
-void libc_position_share(struct open_file *file);
+/* Both block. The second is called before another process gets the open file. They fail if a known file gets no handle.
+ * Its position then stays held. */
+err_t libc_position_give_back(struct open_file *file);
+err_t libc_position_share(struct open_file *file);
 /* Whether it is private or held. It stays held until libc_position_share returns, which may be in another thread. */
 bool libc_position_is_local(const struct open_file *file);
 /* In a new child, for a file whose position a thread of the parent still holds. */

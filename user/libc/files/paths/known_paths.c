@@ -199,3 +199,9 @@ err_t known_file_open(struct open_file *file)
         os_handle_close(handle); /* another thread was faster */
     return E_OK;
 }
+
+void known_file_abandon(struct known_file *file)
+{
+    file->entry.mark_count = KNOWN_MARKS_MAX + 1; /* it never applies */
+    file->path[0] = 0;                            /* which the server rejects */
+}

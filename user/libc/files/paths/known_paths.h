@@ -20,6 +20,8 @@ err_t known_file_attributes(const struct known_file *file, struct file_attribute
 err_t known_file_read(const struct known_file *file, uint64_t offset, char *to, size_t bytes, uint32_t *count_out);
 /* Gives a known file its handle, unless it has one. Its position stays held. */
 err_t known_file_open(struct open_file *file);
+/* Makes all later uses fail. In another root, its entry would lead to the bytes of another file. */
+void known_file_abandon(struct known_file *file);
 
 static inline bool file_is_known(const struct open_file *file)
 {

@@ -252,7 +252,7 @@ err_t shoal_root_enter(const char *hash)
 
 void shoal_root_join(handle_t root)
 {
-    libc_fd_share_all(); /* known files need their root */
+    libc_fd_leave_root();
     os_handle_close(shoal_root());
     os_startup_set(STARTUP_ROOT, root);
     chroot_replace(HANDLE_NONE);

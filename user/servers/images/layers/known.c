@@ -205,7 +205,7 @@ err_t serve_open_known(struct request *r, const struct images_open_known_in *in,
     out->file_give = true;
     err_t err;
     if (e->attributes.kind == FILE_REGULAR)
-        err = object_create(l, e, OPEN_READ, &out->file);
+        err = object_create(l, e, OPEN_READ | OBJECT_KNOWN, &out->file);
     else
         err = E_INVALID;
     entry_close(e);
