@@ -3,6 +3,9 @@
  *
  * When a command has ended, a filter such as tee may still hold its output, but so may a server that never ends. The
  * channel therefore waits for the end of the output for LATE_OUTPUT_NS in all. Waiting for the client does not count.
+ *
+ * A process server that was restarted does not signal a command's end. So while a command has no output left and has
+ * not ended, the channel checks every PROBE_NS that its server still exists.
  */
 #include "access.h"
 #include "ssh.h"
@@ -33,6 +36,7 @@
 enum { STREAMS = 3, CHUNK_BYTES = 32000, STATUS_UNKNOWN = 255, WORDS_MAX = 9 };
 #define OWN_SHELL      "/bin/sh"
 #define LATE_OUTPUT_NS 5000000000ull
+#define PROBE_NS       1000000000ull
 
 static struct channel {
     ssh_channel ssh; /* NULL: this slot is free */
@@ -47,6 +51,7 @@ static struct channel {
     struct input input;
     struct variables variables;
     uint64_t waited_ns, waits_since_ns; /* for late output; the second is 0 unless it is waiting */
+    uint64_t probe_at_ns;               /* 0 until the output has ended */
 } channels[CHANNELS_MAX];
 
 static void close_stream(int *fd)
@@ -300,14 +305,24 @@ void channels_kill_programs(void)
 }
 
 /* This comes before the end of the output, since a filter may wait until the process is gone. */
-static void reap_program(struct channel *c)
+static void reap_program(struct channel *c, uint64_t deadline)
 {
-    if (os_spawn_wait(&c->program, DEADLINE_NEVER, &c->end))
+    if (os_spawn_wait(&c->program, deadline, &c->end))
         c->end = (struct spawn_end){.cause = EXIT_EXITED, .code = STATUS_UNKNOWN};
     c->program_ended = true;
     os_handle_close(c->program.control);
     c->program.control = HANDLE_NONE;
     close_stream(&c->streams[STDIN_FILENO]);
+}
+
+static void probe_server(struct channel *c)
+{
+    const uint64_t now = shoal_now_ns();
+    if (now < c->probe_at_ns)
+        return;
+    if (c->probe_at_ns && control_usage(c->program.control, DEADLINE_NEVER, NULL, NULL, NULL) == E_GONE)
+        reap_program(c, now + PROBE_NS);
+    c->probe_at_ns = now + PROBE_NS;
 }
 
 static void channel_exit(struct channel *c, const struct spawn_end *end)
@@ -364,7 +379,11 @@ static bool step_program(struct channel *c)
     moved |= move_output(c, STDOUT_FILENO);
     moved |= move_output(c, STDERR_FILENO);
     c->waits_since_ns = c->program_ended && !moved && ssh_channel_window_size(c->ssh) ? shoal_now_ns() : 0;
-    if (!c->program_ended || c->streams[STDOUT_FILENO] >= 0 || c->streams[STDERR_FILENO] >= 0)
+    if (c->streams[STDOUT_FILENO] >= 0 || c->streams[STDERR_FILENO] >= 0)
+        return moved;
+    if (!c->program_ended)
+        probe_server(c);
+    if (!c->program_ended)
         return moved;
     channel_exit(c, &c->end);
     return true;
@@ -391,6 +410,8 @@ static void wake_when_waiting_ends(void)
         const uint64_t end = c->waits_since_ns + LATE_OUTPUT_NS - c->waited_ns;
         if (c->ssh && c->waits_since_ns && end < first)
             first = end;
+        if (c->ssh && c->probe_at_ns && c->probe_at_ns < first)
+            first = c->probe_at_ns;
     }
     if (first != DEADLINE_NEVER)
         os_control(server_notification(), OP_NOTIFICATION_TIMER, first, BIT_DESCRIPTOR, 0, 0);
@@ -401,7 +422,7 @@ bool channels_step(uint64_t signalled)
     bool moved = false;
     for (struct channel *c = channels; c < channels + CHANNELS_MAX; c++) {
         if (c->program.control && signalled >> (c - channels) & 1)
-            reap_program(c);
+            reap_program(c, DEADLINE_NEVER);
         if (c->ssh && c->client_closed)
             channel_release(c);
         if (c->ssh && is_started(c))
