@@ -37,6 +37,13 @@ def test_a_process_tree_is_moved_drained_suspended_and_preempted(sh):
     sh.until(lambda: sh(f"[ -e {folder} ] || echo gone"), "its checkpoints are removed")
 
 
+def test_a_task_moves_while_new_children_lose_their_parents(sh):
+    sh("run --job --name orphans --movable sh -c 'for w in a b c; do (while :; do (true &); done) & done; wait'")
+    for _ in range(8):
+        sh(f"job move orphans {sh.running('orphans', 1)[0] % 3 + 1}")
+    assert row(sh, "orphans")["moves"] >= 8
+
+
 def test_a_task_goes_straight_to_its_new_node(sh):
     """No node has room for it twice, and it keeps changing."""
     node = start(sh, "direct", "shuffler 48 /data/direct.stop", "--movable --mem 56M")

@@ -131,7 +131,9 @@ static err_t save_handle(const struct child *first, uint64_t badge, struct captu
         return CAPTURE_REFUSE(out, "has watched a pidfd with epoll");
     if (badge & BADGE_SHARED)
         return CAPTURE_REFUSE(out, "has a shared mapping of release 0.2, or of another node's file");
-    if (badge & ~KIND_BITS && (!c || c->home != first->serial))
+    /* A new child has its parent's own handle until it first runs, and the parent can be gone by then. */
+    const bool is_of_former_parent = !c && badge & BADGE_SELF;
+    if (badge & ~KIND_BITS && !is_of_former_parent && (!c || c->home != first->serial))
         return CAPTURE_REFUSE(out, "has a handle to a process outside the task");
     saved = (struct saved_process_handle){badge & KIND_BITS, c ? c->serial : 0, badge_user(badge)};
     CAPTURE_RECORD(out, &saved);
