@@ -45,7 +45,6 @@ void system_cluster_register(const struct system_cluster *c)
 
 err_t control_SYSTEM_INFO(struct control *c)
 {
-    uint8_t byte;
     struct system_info info = {
         .usable_bytes = pages_total() * PAGE_BYTES,
         .free_bytes = pages_free() * PAGE_BYTES,
@@ -53,7 +52,7 @@ err_t control_SYSTEM_INFO(struct control *c)
         .cpus = cpu_count(),
         .cpus_failed = cpu_failed_count(),
         .dma_protected = device_dma_protected(),
-        .has_entropy = arch_random(&byte, 1),
+        .has_entropy = arch_random(NULL, 0),
         .idle_ns = sched_idle_ns(),
         .boot_id = {boot_id[0], boot_id[1]},
         .version = SHOAL_RELEASE_TEXT,

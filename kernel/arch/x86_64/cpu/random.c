@@ -124,8 +124,8 @@ static void stir(void)
 
 bool arch_random(void *to, size_t bytes)
 {
-    if (!ready)
-        return false;
+    if (!ready || !bytes) /* a request for no bytes only asks whether there is a source */
+        return ready;
     stir();
     seal_random_bytes(&generator, to, bytes);
     return true;
