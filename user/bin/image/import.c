@@ -25,7 +25,7 @@ static struct image_header *read_index(FILE *in)
     if (!index)
         adding_refuse("out of memory");
     *index = header;
-    read_exactly(in, index + 1, image_index_bytes(index) - sizeof header);
+    read_exactly(in, &index[1], image_index_bytes(index) - sizeof header);
     if (image_index_check(index))
         adding_refuse("the image is damaged: its index fails its checksum");
     return index;

@@ -137,7 +137,7 @@ int image_store_make(uint32_t store)
     if (error)
         return error;
     if (store == OWNER_ADMIN)
-        return error;
+        return 0;
     TRY(make_directory(IMAGE_ACCOUNTS, 0711));
     image_path(store, "", path);
     if (id_is_group(store))

@@ -140,7 +140,7 @@ static err_t await_suspension(struct control *c, const struct job_row *job)
             return control_fail(c, E_CONFLICT, "%s: rank %u runs on until it can be saved: %s", job->name,
                                 s.refused.rank, s.refused.reason);
         if (!s.trying)
-            return err;
+            return E_OK;
         TRY(pause_before_deadline(c, job, "being suspended"));
     }
 }

@@ -73,7 +73,7 @@ err_t other_root_leave(handle_t directory, const char *path, char absolute_out[L
         return E_OK;
     }
     if (mount_is_in_store(absolute_out))
-        return err;
+        return E_OK;
     TRY(shoal_root_visit(directory, &root));
     err = volumes_translate(root, VOLUME_TARGET, absolute_out, LONG_PATH_BYTES);
     os_handle_close(root);

@@ -228,7 +228,7 @@ static err_t await_nodes(struct control *c, uint64_t index)
 /* The linearizable read brings this node up to the change. */
 static err_t await_servers(struct control *c, const char *name)
 {
-    struct cluster_status own;
+    struct cluster_status own = {0};
     struct record group;
     err_t err = read_record(c, GROUP_ID_KEYS, name, &group);
     if (!err)

@@ -133,11 +133,8 @@ err_t entry_child(struct layer *l, struct entry *directory, const char *name, st
     if (err)
         return err;
     e = entry_new(name);
-    if (!e) {
-        if (err)
-            return err;
+    if (!e)
         return E_NO_MEMORY;
-    }
     err = read_inode(l, inode, e);
     if (err) {
         entry_free(e);

@@ -72,10 +72,10 @@ struct block *blocks_enter(struct file *file, uint64_t index)
 void block_pin(struct file *file, struct block *block, uint16_t page_bit)
 {
     ASSERT(!(block->pinned & page_bit));
-    if (!block->pinned)
+    if (!block->pinned) {
         file->fs->files.pinned_blocks++;
-    if (!block->pinned)
         file->counts.pinned++;
+    }
     file->counts.pinned_pages++;
     block->pinned |= page_bit;
 }

@@ -78,7 +78,7 @@ static uint64_t measure_task(struct task *task, uint32_t *busy_tasks)
     if (!task->stop_cause)
         task->scratch_bytes = scratch_bytes(task);
     memory_bytes += task->scratch_bytes;
-    if (peak_bytes <= memory_bytes)
+    if (peak_bytes < memory_bytes)
         peak_bytes = memory_bytes;
     if (peak_bytes > task->usage.peak_bytes)
         task->usage.peak_bytes = peak_bytes;
