@@ -137,7 +137,7 @@ static err_t serve_link(struct request *r, const struct directory_link_at_in *in
 /* The name space checks a handle that is not this layer's. Only then is it safe to ask for the file's kind. */
 static err_t link_stored(struct layer *l, handle_t file, const struct vfs_place *to)
 {
-    struct file_attributes a;
+    struct file_attributes a = {0};
     struct creation c;
     TRY(begin_creation(l, to, FILE_REGULAR, &c));
     err_t err = directory_link_file(l->names, DEADLINE_NEVER, c.path, file, l->names);
@@ -390,7 +390,7 @@ static err_t serve_rename(struct request *r, const struct directory_rename_at_in
     struct layer *l = layer_of(r);
     const struct vfs v = layer_vfs(l, vfs_ids_of(r));
     struct vfs_path from, to;
-    struct vfs_pair pair;
+    struct vfs_pair pair = {0};
     err_t err = vfs_path_of(r, in->from_directory, in->from, false, &from);
     if (!err)
         err = vfs_path_of(r, in->to_directory, in->to, false, &to);

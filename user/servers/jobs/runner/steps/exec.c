@@ -105,7 +105,7 @@ static err_t launch_beside(struct task *task, const struct exec *exec, struct sp
 static err_t make_terminal(const struct spawn *role, const struct jobs_exec_in *in, handle_t inner[3],
                            handle_t outer[3])
 {
-    struct terminal_state state;
+    struct terminal_state state = {0};
     handle_t terminals;
     TRY(process_terminals(role->service, role->deadline, &terminals));
     err_t err = terminal_create(terminals, role->deadline, &outer[0]);
