@@ -140,7 +140,7 @@ def test_forwarded_agent_serves_only_its_account(cluster, alice, bob, agent):
         assert b"Permission denied" in bob(f"SSH_AUTH_SOCK={path} ssh-add -l").stderr
         agent.unlink()
         assert session.communicate(b"\n", HANG_S)[0] == b"refused\n"
-    cluster.wait_until(lambda: "ssh-" not in shell(cluster, "ls /dev/shm"), "the socket is removed", HANG_S)
+    cluster.wait_until(lambda: "ssh-" not in shell(cluster, "echo /dev/shm/*"), "the socket is removed", HANG_S)
 
 
 def test_rc_runs_in_the_image_with_the_sessions_variables(cluster, agent, tmp_path):
