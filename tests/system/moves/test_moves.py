@@ -261,11 +261,17 @@ PROCESS_CASES = ("epoll*", "*signal*", "mapp*", "*exec*", "timer*", "*fork_[cw]*
                  "busy*", "direct*")
 
 
-@pytest.mark.parametrize("name", ["libc", "posix", "process"])
+@pytest.mark.parametrize("name", ["posix", "process"])
 def test_guest_tests_pass_while_they_are_moved(sh, name):
     """A case may have an obstacle, so not every try moves. The cases that exhaust their node are left out."""
     programs = [f'test_process "{cases}"' for cases in PROCESS_CASES] if name == "process" else [f"test_{name}"]
     pass_while_moved(sh, name, programs)
+
+
+def test_the_tests_of_libc_pass_while_they_are_moved():
+    """Those of malloc use about 60 MiB, which is all that a node of the usual size has left."""
+    with booted("test_moves_libc", mem=256) as sh:
+        pass_while_moved(sh, "libc", ["test_libc"])
 
 
 def test_faults_on_two_cpus_race_with_moves():
@@ -279,7 +285,7 @@ def pass_while_moved(sh, name, programs):
 
     def move_again():
         sh(f"sleep {draw.uniform(0, 0.5):.2f}; job move {name} {draw.choice(NODES)}; true")
-        assert not sh.json(f"job show {name}")["failed"], sh(f"job logs {name} | grep -v ^ok")
+        assert not sh.json(f"job show {name}")["failed"], sh(f"job show {name}; job logs {name} | grep -v ^ok")
         return row(sh, name)["moves"] >= 10
 
     sh.until(move_again, "it has moved ten times")
