@@ -23,10 +23,10 @@ static bool resolve_child(const struct new_pages *all, struct child *child)
     if (child->blocks[0] != UNWRITTEN)
         return true;
     ASSERT(child->blocks[1] < all->pages.bytes / sizeof(struct new_page));
-    const struct new_page *new = (const struct new_page *)all->pages.at + child->blocks[1];
-    if (new->page)
+    const struct new_page *added = (const struct new_page *)all->pages.at + child->blocks[1];
+    if (added->page)
         return false;
-    *child = new->child;
+    *child = added->child;
     return true;
 }
 
@@ -49,10 +49,11 @@ static void write_batch(struct store *s, bool is_growth)
     uint64_t blocks[COPIES][TRANSFER_BLOCKS] = {0};
     struct array bytes = {0};
     size_t count = 0;
-    EACH (struct new_page, new, all->pages) {
-        if (new->page &&new->is_growth == is_growth && count < TRANSFER_BLOCKS &&resolve_children(all, new->page)) {
-            batch[count++] = new;
-            array_add(&bytes, buffer_slice(new->page));
+    EACH (struct new_page, added, all->pages) {
+        if (added->page && added->is_growth == is_growth && count < TRANSFER_BLOCKS &&
+            resolve_children(all, added->page)) {
+            batch[count++] = added;
+            array_add(&bytes, buffer_slice(added->page));
         }
     }
     blocks_write_verified(s, array_slice(&bytes), is_growth ? PLACE_LOW : PLACE_LOW_RUN, blocks[0]);
@@ -84,10 +85,10 @@ struct child new_pages_add(struct store *s, struct buffer *page, uint64_t record
     struct new_pages *all = &s->v2->new_pages;
     const bool is_leaf = ((const struct cell *)page_cells(page).at)->kind != CELL_CHILD;
     const struct child child = {{UNWRITTEN, all->pages.bytes / sizeof(struct new_page)}, .records = records};
-    const struct new_page new = {page, child, .is_growth = is_leaf && !all->replaced_leaves};
+    const struct new_page added = {page, child, .is_growth = is_leaf && !all->replaced_leaves};
     if (is_leaf && all->replaced_leaves)
         all->replaced_leaves--;
-    array_add(&all->pages, SLICE_OF(new));
+    array_add(&all->pages, SLICE_OF(added));
     all->unwritten++;
     if (all->unwritten == UNWRITTEN_MAX)
         write_some(s);
