@@ -34,17 +34,19 @@ err_t inode_decode(struct value *value, struct inode *inode)
     for (size_t i = 0; i < PARTS; i++)
         inode->parts[i] = NO_BYTES;
     const uint8_t *at = (const uint8_t *)value->payload.at + sizeof inode->fields;
-    const uint8_t *end = (const uint8_t *)value->payload.at + value->payload.bytes;
-    for (size_t i = 0; i < PARTS && (i < REQUIRED_PARTS || at < end); i++) {
+    size_t left = value->payload.bytes - sizeof inode->fields;
+#pragma GCC unroll 16 /* every step of every path comes here */
+    for (size_t i = 0; i < PARTS; i++) {
         uint16_t bytes;
-        if ((size_t)(end - at) < sizeof bytes)
+        if (i >= REQUIRED_PARTS && !left)
+            break;
+        if (__builtin_sub_overflow(left, sizeof bytes, &left))
             return E_CORRUPT;
         __builtin_memcpy(&bytes, at, sizeof bytes);
-        at += sizeof bytes;
-        if (end - at < bytes)
+        if (__builtin_sub_overflow(left, (size_t)bytes, &left))
             return E_CORRUPT;
-        inode->parts[i] = (struct slice){at, bytes};
-        at += bytes;
+        inode->parts[i] = (struct slice){at + sizeof bytes, bytes};
+        at += sizeof bytes + bytes;
     }
     return inode->fields.level <= TREE_LEVEL_MAX ? E_OK : E_CORRUPT;
 }

@@ -33,17 +33,21 @@ bool value_same(const struct value *a, const struct value *b)
     return paxos_same_value(&a->history, &b->history);
 }
 
+__attribute__((noinline)) static void make_recent(struct fs *fs)
+{
+    fs->registers.recent_count = larger(smaller(host_memory_bytes() / RECENT_SLOT_BYTES, RECENT_MAX), RECENT_MIN) | 1;
+    fs->registers.recent = allocate(fs->registers.recent_count * sizeof(struct value *));
+}
+
 static struct value **recent_slot(struct fs *fs, uint64_t id)
 {
-    if (!fs->registers.recent) {
-        fs->registers.recent_count =
-            larger(smaller(host_memory_bytes() / RECENT_SLOT_BYTES, RECENT_MAX), RECENT_MIN) | 1;
-        fs->registers.recent = allocate(fs->registers.recent_count * sizeof(struct value *));
-    }
+    if (!fs->registers.recent)
+        make_recent(fs);
     return &fs->registers.recent[id % fs->registers.recent_count];
 }
 
-static void grow(struct value_table *table)
+/* Inlined, it would make every search save registers. */
+__attribute__((noinline)) static void grow(struct value_table *table)
 {
     const size_t count = larger(2 * table->bucket_count + 1, BUCKETS_MIN);
     struct value **buckets = allocate(count * sizeof(struct value *));

@@ -115,23 +115,31 @@ static err_t add_item(struct view *view, struct view_item **link, struct value *
     return E_OK;
 }
 
+/* Not inlined, because a walk finds half of its items in the view. */
+__attribute__((noinline)) static err_t load_item(struct view *view, uint32_t snapshot, uint64_t id,
+                                                 struct view_item **link, struct inode **inode)
+{
+    struct value *value;
+    bool is_validated = true;
+    if (snapshot)
+        TRY(frozen_read(view->fs, snapshot, id, &value));
+    else if (id_is_alias(id))
+        TRY(frozen_read_alias(view->fs, id, &value));
+    else
+        TRY(fetch(view, id, &value, &is_validated));
+    TRY(add_item(view, link, value, is_validated));
+    *inode = &(*link)->inode;
+    return E_OK;
+}
+
 err_t view_get_in(struct view *view, uint32_t snapshot, uint64_t id, struct inode **inode)
 {
-    const uint64_t alias = alias_of(snapshot, id);
+    const uint64_t alias = snapshot ? alias_of(snapshot, id) : id;
     struct view_item **link = &view->items;
     while (*link && (*link)->inode.value->id < alias)
         link = &(*link)->next;
-    if (!*link || (*link)->inode.value->id != alias) {
-        struct value *value;
-        bool is_validated = true;
-        if (snapshot)
-            TRY(frozen_read(view->fs, snapshot, id, &value));
-        else if (id_is_alias(id))
-            TRY(frozen_read_alias(view->fs, id, &value));
-        else
-            TRY(fetch(view, id, &value, &is_validated));
-        TRY(add_item(view, link, value, is_validated));
-    }
+    if (!*link || (*link)->inode.value->id != alias)
+        return load_item(view, snapshot, id, link, inode);
     *inode = &(*link)->inode;
     return E_OK;
 }
