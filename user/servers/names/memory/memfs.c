@@ -408,8 +408,11 @@ uint32_t memfs_write_pages(struct memfs *fs, uint32_t n, uint64_t offset, const 
             break;
         uint64_t span;
         uint32_t *slot = walk(fs, node, (offset + done) / PAGE_BYTES, true, &span);
-        if (span > 1 ||
-            (*slot == PAGE_REF_NONE && (*slot = pages_take_leaving(fs->pages, memfs_withheld(fs))) == PAGE_REF_NONE))
+        if (span > 1)
+            break;
+        if (*slot == PAGE_REF_NONE)
+            *slot = (part == PAGE_BYTES ? pages_take_dirty : pages_take_leaving)(fs->pages, memfs_withheld(fs));
+        if (*slot == PAGE_REF_NONE)
             break;
         memcpy((uint8_t *)pages_at(fs->pages, *slot) + in_page, (const uint8_t *)from + done, part);
         done += part;

@@ -41,7 +41,6 @@ static uint32_t take_between(struct pages *pool, uint32_t first, uint32_t end)
         return PAGE_REF_NONE;
     pool->taken[chunk] |= 1ull << page % CHUNK_PAGES;
     pool->used++;
-    memset(pages_at(pool, page), 0, PAGE_BYTES);
     return page;
 }
 
@@ -63,13 +62,25 @@ static uint32_t take_from_gaps(struct pages *pool)
     return PAGE_REF_NONE;
 }
 
+static uint32_t clear(const struct pages *pool, uint32_t page)
+{
+    if (page != PAGE_REF_NONE)
+        memset(pages_at(pool, page), 0, PAGE_BYTES);
+    return page;
+}
+
 uint32_t pages_take(struct pages *pool)
 {
     uint32_t page = take_between(pool, 0, pool->kept_chunks);
-    return page != PAGE_REF_NONE ? page : pages_take_leaving(pool, 0);
+    return page != PAGE_REF_NONE ? clear(pool, page) : pages_take_leaving(pool, 0);
 }
 
 uint32_t pages_take_leaving(struct pages *pool, uint32_t reserve)
+{
+    return clear(pool, pages_take_dirty(pool, reserve));
+}
+
+uint32_t pages_take_dirty(struct pages *pool, uint32_t reserve)
 {
     if (pages_left(pool) <= reserve)
         return PAGE_REF_NONE;

@@ -31,6 +31,8 @@ void pages_init(struct pages *pool, void *base, uint64_t bytes, void *storage);
 uint32_t pages_take(struct pages *pool);
 /* The same, but so that `reserve` pages stay for others. */
 uint32_t pages_take_leaving(struct pages *pool, uint32_t reserve);
+/* As that, but the page keeps its old contents. The caller overwrites all of it at once. */
+uint32_t pages_take_dirty(struct pages *pool, uint32_t reserve);
 void pages_give(struct pages *pool, uint32_t page);
 
 static inline void *pages_at(const struct pages *pool, uint32_t page)

@@ -165,8 +165,6 @@ static err_t open_memory(struct request *r, uint32_t name, uint32_t flags, struc
     file->by_old_name = paths.uses_old_name;
     file->opener = users_note(n, use_of(flags));
     views_note_open(n, flags, false);
-    if (flags & OPEN_TRUNCATE)
-        memfs_truncate(&memfs, n, 0, now_ns());
     out->file_give = true;
     out->kind = node->kind;
     out->bytes = node->bytes;
@@ -198,9 +196,13 @@ static err_t open_existing(struct request *r, const struct vfs_node *node, uint3
     if (truncates)
         attributes_before_write(memfs_content(&memfs, n), names.user);
     const err_t err = open_memory(r, n, flags, out);
-    if (!err && truncates)
-        events_of_node(n, IN_MODIFY);
-    return err;
+    if (err || !truncates)
+        return err;
+    const uint32_t content = memfs_content(&memfs, n);
+    memfs_truncate(&memfs, content, 0, now_ns());
+    out->bytes = memfs.nodes[content].bytes;
+    events_of_node(n, IN_MODIFY);
+    return E_OK;
 }
 
 static err_t tree_open(struct request *r, const struct directory_open_at_in *in, struct directory_open_at_out *out)
