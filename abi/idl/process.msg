@@ -274,6 +274,12 @@ op known_descriptor 104 "If `descriptor` has no file for a number, because the p
   out u32 inode
   fail E_NOT_FOUND, E_NO_ENTRY, E_ACCESS, E_NOT_SUPPORTED
 
+op position 105 "The position of such a descriptor, if the process holds that itself. E_NO_ENTRY: the file's server has it"
+  in  u32 pid
+  in  u32 number
+  out u64 position
+  fail E_NOT_FOUND, E_NO_ENTRY, E_ACCESS, E_NOT_SUPPORTED
+
 op directory 101 "STARTUP_DIRECTORY, STARTUP_TOP or STARTUP_ROOT of such a process, if it has one"
   in  u32 pid
   in  u32 slot

@@ -100,6 +100,8 @@ def test_the_extensions_pass_on_shoal(cluster, folder):
 
 def test_the_extensions_pass_in_an_image(cluster, tmp_path):
     (tmp_path / "var").mkdir()
+    (tmp_path / "etc").mkdir()
+    (tmp_path / "etc/passwd").write_text("root:x:0:0::/:/bin/sh\n")  # for foreign_positions
     (tmp_path / "bin").symlink_to("/shoal/bin")
     add_image(cluster, "box", tmp_path)
     assert re.fullmatch(r"[1-9]\d+ tests, 0 failed\n", sh(cluster, "image run box env TMPDIR=/var extensions"))

@@ -41,6 +41,12 @@ void shoal_show_descriptors(struct shown_files *files)
     files->descriptor_end = (uint64_t)&end;
 }
 
+struct shown_positions shoal_shown_positions(void)
+{
+    return (struct shown_positions){offsetof(struct open_file, position.is_held),
+                                    offsetof(struct open_file, position.value)};
+}
+
 int getdtablesize(void)
 {
     return (int)limit_of(RLIMIT_NOFILE);

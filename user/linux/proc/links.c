@@ -195,6 +195,14 @@ int write_descriptor(FILE *to, const struct proc_subject *s)
     return write_linked(to, s->pid, &file);
 }
 
+/* Another process may hold the position itself. This one has given its own back for the handle. */
+static void find_position(const struct proc_subject *s, const struct linked_file *file, uint64_t *position_out)
+{
+    if (s->pid == getpid() ||
+        process_position(shoal_process_server(), DEADLINE_NEVER, (uint32_t)s->pid, (uint32_t)s->number, position_out))
+        (void)file_seek(file->handle, shoal_linked_deadline(file), 0, SEEK_CUR, position_out);
+}
+
 int write_descriptor_state(FILE *to, const struct proc_subject *s)
 {
     enum { LINUX_O_LARGEFILE = 0x8000 };
@@ -206,7 +214,7 @@ int write_descriptor_state(FILE *to, const struct proc_subject *s)
     if (!err)
         err = shoal_linked_attributes(&file, &a);
     if (!err && (a.kind == FILE_REGULAR || (a.kind == FILE_DIRECTORY && !note)))
-        (void)file_seek(file.handle, shoal_linked_deadline(&file), 0, SEEK_CUR, &position);
+        find_position(s, &file, &position);
     os_handle_close(file.handle);
     if (!err)
         fprintf(to, "pos:\t%lu\nflags:\t0%o\nmnt_id:\t%d\nino:\t%lu\n", position,

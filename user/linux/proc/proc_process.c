@@ -8,6 +8,7 @@
 #include <shoal/affinity.h>
 #include <shoal/core.h>
 #include <shoal/process_state.h>
+#include <shoal/runtime_files.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
@@ -47,6 +48,7 @@ void proc_publish(void)
     spans[PART_IDS] = (struct process_span){(uint64_t)shoal_inherited_user(), 2 * sizeof(struct shown_ids)};
     struct shown_files *files = (void *)((char *)parts + (SHOWN_FILES_VA - PROCESS_PARTS_VA));
     shoal_show_descriptors(files);
+    *(struct shown_positions *)SHOWN_POSITIONS_VA = shoal_shown_positions();
     const struct process_span auxiliary = {(uint64_t)layout.auxiliary, layout.auxiliary_bytes};
     shoal_core_set_auxiliary(auxiliary);
     files->mappings = (uint64_t)&mapped_files;

@@ -258,6 +258,7 @@ void group_hang_up(const struct child *ended);
 /* open_files.c */
 PROCESS_HANDLER(descriptor);
 PROCESS_HANDLER(known_descriptor);
+PROCESS_HANDLER(position);
 PROCESS_HANDLER(directory);
 PROCESS_HANDLER(region);
 PROCESS_HANDLER(name_space);

@@ -260,6 +260,7 @@ const struct process_server process_handlers = {
     .part = serve_part,
     .descriptor = serve_descriptor,
     .known_descriptor = serve_known_descriptor,
+    .position = serve_position,
     .directory = serve_directory,
     .region = serve_region,
     .name_space = serve_name_space,

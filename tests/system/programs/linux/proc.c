@@ -157,6 +157,40 @@ static void foreign_files(void)
     CHECK(kill(child, SIGKILL) == 0 && status_of(child) == SIGKILL);
 }
 
+/* The lookups and the many reads let the child keep the position in its own memory. */
+static void check_foreign_position(const char *path, int reads, int bytes)
+{
+    static char data[8192];
+    struct stat seen;
+    int status;
+    const int fd = open(path, O_RDONLY); /* the child's gets the same number */
+    CHECK(close(fd) == 0);
+    const pid_t child = fork();
+    if (child == 0) {
+        for (int i = 0; i < 20; i++)
+            CHECK(stat(path, &seen) == 0);
+        CHECK(open(path, O_RDONLY) == fd);
+        for (int i = 0; i < reads; i++)
+            CHECK(read(fd, data, (size_t)bytes) == bytes);
+        _exit(failures || raise(SIGSTOP));
+    }
+    CHECK(waitpid(child, &status, WUNTRACED) == child && WIFSTOPPED(status));
+    CHECK(atoi(text_at(AT_FDCWD, format("/proc/%d/fdinfo/%d", child, fd)) + strlen("pos:")) == reads * bytes);
+    CHECK(kill(child, SIGKILL) == 0 && status_of(child) == SIGKILL);
+}
+
+static void foreign_positions(void)
+{
+    static const char zeros[65536];
+    enter_folder();
+    const int large = put("large", "");
+    for (int i = 0; i < 8; i++)
+        CHECK(write(large, zeros, sizeof zeros) == sizeof zeros);
+    check_foreign_position("large", 40, 8000);
+    if (access("/etc/passwd", R_OK) == 0) /* in an image, the child needs no handle for it */
+        check_foreign_position("/etc/passwd", 3, 5);
+}
+
 /* The offset in `file` of the mapping that starts there, or -1. */
 static long mapped_offset(const char *at)
 {
@@ -270,5 +304,6 @@ int hold_root(const char *stop)
     return failures;
 }
 
-const struct test proc_tests[] = {TEST(spellings),      TEST(reopening),     TEST(foreign_files), TEST(mapped_names),
-                                  TEST(writable_files), TEST(socket_tables), TEST(changed_root),  {0}};
+const struct test proc_tests[] = {TEST(spellings),         TEST(reopening),    TEST(foreign_files),
+                                  TEST(foreign_positions), TEST(mapped_names), TEST(writable_files),
+                                  TEST(socket_tables),     TEST(changed_root), {0}};

@@ -5,7 +5,8 @@
  * 3. A position is taken only while no other call has a reference to the file. A caller adds its reference and then
  *    reads `is_held`, and a taker sets `is_held` and then counts the references, so one of them sees the other.
  * 4. A known file (known_paths.h) begins with its position held, and gets a handle before it gives that back.
- * 5. A checkpoint needs nothing, because the position is in the process's memory. */
+ * 5. A checkpoint needs nothing, because the position is in the process's memory. The process server reads it
+ *    there for /proc (abi/held_positions.h). */
 #include <base/assert.h>
 #include <base/try.h>
 #include <idl/file.h>
@@ -17,8 +18,7 @@
 
 enum {
     READS_BEFORE_TAKING = 8,
-    TELL_BYTES = 16 << 20, /* so that /proc shows the progress to other processes */
-    OWN_REFERENCES = 2     /* of one descriptor and of the present call */
+    OWN_REFERENCES = 2 /* of one descriptor and of the present call */
 };
 
 static bool is_held(const struct file_position *p)
@@ -75,8 +75,6 @@ void libc_position_leave(struct open_file *file, size_t bytes_read)
     struct file_position *p = &file->position;
     ASSERT(is_held(p));
     p->value += bytes_read;
-    if (p->value / TELL_BYTES != (p->value - bytes_read) / TELL_BYTES)
-        (void)tell_server(file);
     os_mutex_unlock(&p->lock);
 }
 

@@ -4,6 +4,7 @@
  */
 #include "process.h"
 
+#include <abi/held_positions.h>
 #include <abi/known_paths.h>
 #include <abi/open_files.h>
 #include <abi/paging.h>
@@ -101,25 +102,47 @@ err_t serve_descriptor(struct request *r, const struct process_descriptor_in *in
     return E_OK;
 }
 
+/* Finds the address of a descriptor's struct shown_file. */
+static err_t find_open_file(const struct request *r, uint32_t pid, uint32_t number, const struct child **child_out,
+                            uint64_t *address_out)
+{
+    struct shown_files files;
+    struct shown_descriptor d;
+    uint32_t found = number;
+    TRY(find_files(r, pid, child_out, &files));
+    if (!next_descriptor(*child_out, &files, &found, &d) || found != number)
+        return E_NO_ENTRY;
+    *address_out = d.file;
+    return E_OK;
+}
+
 err_t serve_known_descriptor(struct request *r, const struct process_known_descriptor_in *in,
                              struct process_known_descriptor_out *out)
 {
     static struct known_file file;
     const struct child *c;
-    struct shown_files files;
-    struct shown_descriptor d;
     struct shown_known_file known;
-    uint32_t number = in->number;
-    const err_t err = find_files(r, in->pid, &c, &files);
-    if (err)
-        return err;
-    if (!next_descriptor(c, &files, &number, &d) || number != in->number ||
-        !child_read(c, d.file, &known, sizeof known) || !known.path || !child_read(c, known.path, &file, sizeof file))
+    uint64_t address;
+    TRY(find_open_file(r, in->pid, in->number, &c, &address));
+    if (!child_read(c, address, &known, sizeof known) || !known.path || !child_read(c, known.path, &file, sizeof file))
         return E_NO_ENTRY;
     *out = (struct process_known_descriptor_out){.path = file.path,
                                                  .path_length = (uint32_t)strnlen(file.path, KNOWN_PATH_BYTES),
                                                  .inode = (uint32_t)file.entry.attributes.inode};
     return E_OK;
+}
+
+err_t serve_position(struct request *r, const struct process_position_in *in, struct process_position_out *out)
+{
+    const struct child *c;
+    struct shown_positions offsets;
+    uint64_t address;
+    uint8_t is_held;
+    TRY(find_open_file(r, in->pid, in->number, &c, &address));
+    if (!child_read(c, SHOWN_POSITIONS_VA, &offsets, sizeof offsets) || !offsets.is_held ||
+        !child_read(c, address + offsets.is_held, &is_held, sizeof is_held) || !is_held)
+        return E_NO_ENTRY;
+    return child_read(c, address + offsets.value, &out->position, sizeof out->position) ? E_OK : E_NO_ENTRY;
 }
 
 err_t serve_directory(struct request *r, const struct process_directory_in *in, struct process_directory_out *out)
