@@ -66,6 +66,31 @@ static void copy_run(struct memory *m, struct memory_copy *copy, const uint64_t 
     __atomic_fetch_sub(&m->copies, 1, __ATOMIC_RELEASE);
 }
 
+/* Writes whole pages into holes of a file, below page `limit`. They come from one batch, and are charged together. The
+ * copy takes the place of clearing them, so it runs under the lock, and a frame enters its slot only when it is full.
+ * Returns how many it has written. */
+__attribute__((noinline)) static uint64_t write_holes(struct memory *m, struct memory_copy *copy, uint64_t limit)
+{
+    const uint64_t at = copy->offset + copy->done, first = at / PAGE_BYTES;
+    const bool applies = (m->flags & MEMORY_FILE) && !m->pager && !m->object.dead && at % PAGE_BYTES == 0;
+    uint64_t end, count = 0, *slots = applies && first < smaller(limit, m->pages) ? find_slot(m, first, &end) : NULL;
+    struct free_batch batch;
+    if (!slots || *slots || !page_alloc_batch(&batch))
+        return 0;
+    const uint64_t most = smaller(smaller(limit, end) - first, (uint64_t)__builtin_popcountll(batch.bits));
+    const uint64_t paid = object_charge(&m->object, most * PAGE_BYTES) == E_OK ? most : 0;
+    for (; count < paid; count++, m->resident++, copy->done += PAGE_BYTES, batch.bits &= batch.bits - 1) {
+        const uint64_t phys = (batch.word * 64 + (uint64_t)__builtin_ctzll(batch.bits)) * PAGE_BYTES;
+        /* A fault of the copy may fill the slot, if the source is a mapping of this file. */
+        if (copy_from_user(phys_to_virt(phys), copy->user + copy->done, PAGE_BYTES) != E_OK || slots[count])
+            break;
+        slots[count] = phys + SLOT_RESIDENT;
+    }
+    object_uncharge(&m->object, (paid - count) * PAGE_BYTES);
+    page_free_batch(&batch);
+    return count;
+}
+
 err_t memory_copy_step(struct memory *m, struct memory_copy *copy)
 {
     if (m->page_flags)
@@ -78,6 +103,11 @@ err_t memory_copy_step(struct memory *m, struct memory_copy *copy)
         kernel_share();
         return E_OK;
     }
+    const uint64_t done = copy->done, limit = smaller(first + pages, (copy->offset + copy->bytes) / PAGE_BYTES);
+    while (!copy->to_user && write_holes(m, copy, limit))
+        continue;
+    if (copy->done > done)
+        return E_OK;
     const uint64_t run =
         pages < RUN_LEAST_PAGES || copy->has_faulted ? 0 : find_run(m, first, frames, pages, copy->to_user);
     copy->has_faulted = false;

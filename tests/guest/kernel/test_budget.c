@@ -429,6 +429,53 @@ static void a_freeze_ends_by_itself(void)
     destroy(budget);
 }
 
+static uint64_t resident_bytes(handle_t memory)
+{
+    struct memory_info info;
+    OK(os_control(memory, OP_MEMORY_INFO, (uint64_t)&info, 0, 0, 0).err);
+    return info.resident_bytes;
+}
+
+/* Each write goes into holes of one leaf, which the first one makes. */
+static void writes_into_holes_are_charged_exactly(void)
+{
+    enum { RUN = 16 * PAGE_BYTES, FILE_BYTES = 16 * RUN, LIMIT = 8 * RUN };
+    handle_t budget, file;
+    uint64_t done;
+    OK(os_create(guest.budget, OBJECT_BUDGET, LIMIT, 1, BUDGET_BY_USE, &budget));
+    OK(os_create(budget, OBJECT_MEMORY, FILE_BYTES, MEMORY_FILE | MEMORY_SHARED, 0, &file));
+    const handle_t source = guest_create(OBJECT_MEMORY, FILE_BYTES, 0, 0);
+    uint8_t *from = guest_map(source, FILE_BYTES, VM_READ | VM_WRITE), *seen = guest_map(file, FILE_BYTES, VM_READ);
+    memset(from, 7, FILE_BYTES);
+    OK(os_memory_rw(file, 0, from, 1, IPC_LEND_OUT, &done));
+    const uint64_t overhead = guest_used(budget) - PAGE_BYTES;
+
+    OK(os_memory_rw(file, RUN, from, RUN + 1, IPC_LEND_OUT, &done));
+    CHECK_EQ(resident_bytes(file), RUN + 2 * PAGE_BYTES);
+    CHECK(memcmp(seen + RUN, from, RUN + 1) == 0 && seen[2 * RUN + 1] == 0);
+
+    /* The source is the same holes, which its faults fill. */
+    OK(os_memory_rw(file, 3 * RUN, seen + 3 * RUN, RUN, IPC_LEND_OUT, &done));
+    CHECK_EQ(resident_bytes(file), 2 * RUN + 2 * PAGE_BYTES);
+    CHECK(seen[3 * RUN] == 0 && memcmp(seen + 3 * RUN, seen + 3 * RUN + 1, RUN - 1) == 0);
+
+    /* The source ends in the third page. */
+    guest_unmap(from + FILE_BYTES - RUN, RUN);
+    CHECK_EQ(os_memory_rw(file, 4 * RUN, from + FILE_BYTES - RUN - 2 * PAGE_BYTES - 8, RUN, IPC_LEND_OUT, &done),
+             E_BAD_POINTER);
+    CHECK_EQ(done, 2 * PAGE_BYTES);
+    CHECK(seen[4 * RUN + done - 1] == 7 && seen[4 * RUN + done + 8] == 0);
+
+    CHECK_EQ(os_memory_rw(file, 5 * RUN, from, LIMIT, IPC_LEND_OUT, &done), E_NO_MEMORY);
+    CHECK(LIMIT - guest_used(budget) < PAGE_BYTES && memcmp(seen + 5 * RUN, from, done) == 0);
+    CHECK_EQ(guest_used(budget), overhead + resident_bytes(file));
+    guest_unmap(seen, FILE_BYTES);
+    guest_unmap(from, FILE_BYTES - RUN);
+    guest_close(source);
+    guest_close(file);
+    destroy(budget);
+}
+
 const struct guest_test guest_tests[] = {
     {"a freeze ends by itself", a_freeze_ends_by_itself},
     {"huge pages are charged exactly", huge_pages_are_charged_exactly},
@@ -442,5 +489,6 @@ const struct guest_test guest_tests[] = {
     {"large Memory", large_memory},
     {"protection and sealing", protection},
     {"sealed under a write", sealed_under_a_write},
+    {"writes into holes are charged exactly", writes_into_holes_are_charged_exactly},
 };
 const uint32_t guest_test_count = sizeof(guest_tests) / sizeof(guest_tests[0]);

@@ -53,7 +53,7 @@ def test_tree_in_order_passes(tree, part):
     assert run(tree, part) == (0, f"check {part}: ok\n")
 
 
-@pytest.mark.parametrize("size, lines, excess", [(830_000, 46_635, None), (830_001, 9, "bytes by 1;"), (9, 46_636, "code by 1;")])
+@pytest.mark.parametrize("size, lines, excess", [(830_000, 46_675, None), (830_001, 9, "bytes by 1;"), (9, 46_676, "code by 1;")])
 def test_kernel_size(tmp_path, size, lines, excess):
     files = {"kernel/a.c": "a;\n\n" * (lines - 2), "lib/b.c": "b;\n", "lib/both.h": "c;\n", "lib/unused.c": "d;\n",
              "build/kernel/objects.list": "build/a.o\nbuild/b.o\n", "build/b.d": "build/b.o: lib/b.c lib/both.h\n",
