@@ -91,6 +91,24 @@ __attribute__((noinline)) static uint64_t write_holes(struct memory *m, struct m
     return count;
 }
 
+/* A sharer's copy has faulted. This takes the faults of its stores as user code would, and mostly as a sharer.
+ * Replacing a view of zeros takes a flush, which only a holder can do. So the first drops all views that lie ahead. */
+static void fault_ahead(struct arch_aspace *as, uint64_t address, uint64_t bytes)
+{
+    const uint64_t end = smaller(USER_END, (address + bytes + PAGE_BYTES - 1) & -PAGE_BYTES);
+    for (uint64_t page = address & -PAGE_BYTES; page < end; page += PAGE_BYTES) {
+        if (arch_aspace_lookup(as, page).phys == page_of_zeros) {
+            kernel_upgrade();
+            arch_aspace_unmap(as, page, end - page);
+            arch_aspace_flush(as, page, end - page);
+        }
+        if (!(arch_aspace_lookup(as, page).flags & PAGE_WRITE) && vm_user_fault(page, true, false) != E_OK)
+            return;
+        kernel_unlock();
+        kernel_share();
+    }
+}
+
 err_t memory_copy_step(struct memory *m, struct memory_copy *copy)
 {
     if (m->page_flags)
@@ -101,6 +119,8 @@ err_t memory_copy_step(struct memory *m, struct memory_copy *copy)
     if (kernel_is_shared()) {
         copy_run(m, copy, frames, memory_own_frames(m, first, frames, pages));
         kernel_share();
+        if (copy->has_faulted)
+            fault_ahead(&process_current()->aspace, copy->user, smaller(copy->bytes, pages * PAGE_BYTES));
         return E_OK;
     }
     const uint64_t done = copy->done, limit = smaller(first + pages, (copy->offset + copy->bytes) / PAGE_BYTES);

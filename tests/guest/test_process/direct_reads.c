@@ -63,6 +63,36 @@ static void direct_reads_leave_holes(void)
     CHECK(is_all(got, BYTES, 0) && got[BYTES] == 7 && after.st_blocks == before.st_blocks);
 }
 
+/* Pages that were only read, and pages shared with a child, both have to be replaced first. */
+static void busy_reader_fills_any_buffer(void)
+{
+    enum { SKIP = 100 };
+    begin();
+    for (int i = 0; i < BLOCKS; i++)
+        CHECK(pread(file, got, BLOCK, 0) == BLOCK);
+    unsigned char *to = mmap(NULL, BYTES, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+    CHECK(is_all(to + BLOCK, BYTES / 2, 0));
+    to[2 * BLOCK] = 1;
+    CHECK(status_of(in_child(begin), 0) == 0);
+    CHECK(pread(file, to + SKIP, BYTES - BLOCK, 0) == BYTES - BLOCK);
+    for (int i = 0; i < BLOCKS - 1; i++)
+        CHECK(is_all(to + SKIP + i * BLOCK, BLOCK, i + 1));
+    CHECK(is_all(to, SKIP, 0) && is_all(to + SKIP + BYTES - BLOCK, BLOCK - SKIP, 0));
+}
+
+/* The new pages have held another file's bytes. */
+static void writes_into_holes_show_no_old_bytes(void)
+{
+    begin();
+    CHECK(ftruncate(file, 0) == 0);
+    memset(block, 7, BLOCK);
+    for (off_t at = 0; at < BYTES; at += BLOCK)
+        CHECK(pwrite(file, block, 1, at + 2 * PAGE) == 1 && pwrite(file, block, 5 * PAGE + 1, at) == 5 * PAGE + 1);
+    CHECK(ftruncate(file, BYTES) == 0 && pread(file, got, BYTES, 0) == BYTES);
+    for (int at = 0; at < BYTES; at += BLOCK)
+        CHECK(is_all(got + at, 5 * PAGE + 1, 7) && is_all(got + at + 5 * PAGE + 1, BLOCK - 5 * PAGE - 1, 0));
+}
+
 static void count_blocks(void)
 {
     while (read(file, got, BLOCK / 4) == BLOCK / 4) {
@@ -301,6 +331,8 @@ static void file_that_fills_tmp_leaves_pipes_working(void)
 
 const struct test_case direct_read_cases[] = {CASE(direct_reads_follow_the_file),
                                               CASE(direct_reads_leave_holes),
+                                              CASE(busy_reader_fills_any_buffer),
+                                              CASE(writes_into_holes_show_no_old_bytes),
                                               CASE(direct_reads_share_an_offset),
                                               CASE(busy_reader_sees_each_change),
                                               CASE(busy_reader_writes_at_its_position),

@@ -116,6 +116,13 @@ static bool read_standing(struct open_file *file, uint64_t offset, char *to, uin
     return offset + *count_out <= standing.end && !libc_copy_granted(standing.at + offset, to, *count_out);
 }
 
+/* A program's page faults run in parallel, but those of a copy under an ordinary grant take the kernel lock. */
+static void touch_pages(volatile char *to, uint32_t count)
+{
+    for (uint64_t at = 0; at < count; at += PAGE_BYTES - (uint64_t)(to + at) % PAGE_BYTES)
+        (void)__sync_val_compare_and_swap(&to[at], 0, 0); /* a store that changes nothing */
+}
+
 err_t direct_read(struct open_file *file, uint64_t offset, char *to, size_t bytes, uint32_t *count_out)
 {
     uint64_t position, at, done;
@@ -134,7 +141,7 @@ err_t direct_read(struct open_file *file, uint64_t offset, char *to, size_t byte
     }
     if (*count_out > most)
         return E_BAD_MESSAGE;
-    libc_touch_pages(to, *count_out);
+    touch_pages(to, *count_out);
     if (!*count_out || os_memory_rw(HANDLE_NONE, at, to, *count_out, IPC_LEND_IN, &done) == E_OK)
         return E_OK;
     return read_again(file, position, offset == FILE_OFFSET_OWN, to, count_out);

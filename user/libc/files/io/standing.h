@@ -11,5 +11,3 @@ extern __thread uint64_t libc_standing_subject;
 
 /* E_BAD_HANDLE: the grant was recalled, which even a copy of no bytes shows. E_NOT_FOUND: a page is missing. */
 err_t libc_copy_granted(uint64_t at, void *to, uint32_t count);
-/* A program's page faults run in parallel, but those of a copy in the kernel take its lock, or end the copy. */
-void libc_touch_pages(volatile char *to, uint32_t count);
