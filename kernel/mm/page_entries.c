@@ -26,6 +26,7 @@
 #include "vm_local.h"
 
 #define AROUND_PAGES     16u              /* resident pages of a file that one fault maps */
+#define AROUND_CODE      256u             /* those of a program in the boot bundle, whose start touches most windows */
 #define AHEAD_ROOM_BYTES (32ull << 20)    /* that all limits must leave for a huge page that may stay partly unused */
 #define GATHER_FAULTS    (HUGE_PAGES / 2) /* that pay for one copy, so that freeing and touching one page stays cheap */
 #define COPY_EFFORT      300u
@@ -165,11 +166,16 @@ static void map_around(const struct region *r, uint64_t page)
     const struct memory *m = r->memory;
     if (!m || !(m->borrowed ? !m->page_flags : m->flags & MEMORY_SHARED))
         return;
-    uint64_t frames[AROUND_PAGES], window = page & ~(AROUND_PAGES * PAGE_BYTES - 1), start = larger(window, r->start);
-    uint64_t count = (smaller(window + AROUND_PAGES * PAGE_BYTES, r->end) - start) / PAGE_BYTES;
-    for (uint64_t i = 0; i < count; i++)
-        frames[i] = memory_resident_frame(m, index_of(r, start) + i);
-    arch_aspace_fill(&r->process->aspace, start, frames, count, entry_flags(r, 0, false));
+    const uint64_t window = (m->borrowed && (r->flags & VM_EXEC) ? AROUND_CODE : AROUND_PAGES) * PAGE_BYTES;
+    const uint64_t end = smaller((page & -window) + window, r->end);
+    ASSERT(!m->borrowed || index_of(r, end) <= m->pages);
+    for (uint64_t at = larger(page & -window, r->start); at < end; at += AROUND_PAGES * PAGE_BYTES) {
+        uint64_t frames[AROUND_PAGES];
+        const uint64_t first = index_of(r, at), count = smaller(AROUND_PAGES, (end - at) / PAGE_BYTES);
+        for (uint64_t i = 0; i < count; i++)
+            frames[i] = m->borrowed ? m->base + (first + i) * PAGE_BYTES : memory_resident_frame(m, first + i);
+        arch_aspace_fill(&r->process->aspace, at, frames, count, entry_flags(r, 0, false));
+    }
 }
 
 static err_t make_own(struct process *p, struct page_entry *e)

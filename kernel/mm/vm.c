@@ -497,6 +497,8 @@ err_t vm_clear(struct process *p)
             continue;
         if (!(r = first_unpinned(p)))
             return E_OK;
+        if (r->memory && r->memory->borrowed && r->end - r->start <= HUGE_BYTES)
+            arch_aspace_unmap(&p->aspace, r->start, r->end - r->start); /* faster than the visit, which flushes */
         region_trim(r, entries_release(p, r->start, r->end));
     }
     return E_GONE;
