@@ -43,29 +43,30 @@ static bool same_text(struct tables_text a, struct tables_text b)
     return a.bytes == b.bytes && (!a.bytes || !memcmp(a.at, b.at, a.bytes));
 }
 
-/* Is the key of `last` changed by a step of that branch before it? */
-static bool changed_before(struct tables_text steps, const struct step *last)
+static bool is_among(struct tables_text name, const struct tables_text *names, uint32_t count)
 {
-    struct txn_reader r = reader(steps);
-    struct step s;
-    while (next_step(&r, &s) && s.name.at != last->name.at) {
-        if (s.head.section == last->head.section && same_text(s.name, last->name))
+    for (uint32_t i = 0; i < count; i++)
+        if (same_text(names[i], name))
             return true;
-    }
     return false;
 }
 
+/* A branch may change each key only once. */
 err_t tables_txn_check(struct tables_text steps)
 {
     struct txn_reader r = reader(steps);
     struct step s;
-    uint32_t count = 0, section = TXN_IF;
+    struct tables_text names[TXN_STEPS_MAX];
+    uint32_t count = 0, section = TXN_IF, section_start = 0;
     while (next_step(&r, &s)) {
-        if (++count > TXN_STEPS_MAX || !step_valid(&s) || s.head.section < section)
+        if (count == TXN_STEPS_MAX || !step_valid(&s) || s.head.section < section)
             return E_BAD_MESSAGE;
+        if (s.head.section != section)
+            section_start = count;
         section = s.head.section;
-        if (section != TXN_IF && changed_before(steps, &s))
+        if (section != TXN_IF && is_among(s.name, names + section_start, count - section_start))
             return E_INVALID;
+        names[count++] = s.name;
     }
     return count && !r.failed ? E_OK : E_BAD_MESSAGE;
 }
