@@ -34,7 +34,8 @@ SECTIONS
     /* .tbss takes no room in the address space as the linker counts, but the segment's size includes it. */
     . = ALIGN(ADDR(.tbss) + SIZEOF(.tbss), 4096);
     .data : ALIGN(4096) { *(.data .data.*) } :data
-    .bss : ALIGN(64) { *(.bss .bss.* COMMON) } :data
+    /* Arrays have a larger alignment than scalars. So the scalars come to share few pages, and a start takes fewer faults. */
+    .bss : ALIGN(64) { *(SORT_BY_ALIGNMENT(.bss*)) *(COMMON) } :data
     program_end = .;
 
     /DISCARD/ : { *(.comment) *(.note*) *(.gnu*) }
