@@ -42,8 +42,10 @@ static bool open_table(const struct task *task, uint32_t flags, struct step_tabl
     char path[sizeof task->scratch + sizeof STEP_LOG_NAME];
     struct spawn role = {.deadline = DEADLINE_NEVER, .handles[STARTUP_CLUSTER] = task->job->cluster};
     *t = (struct step_table){.owner = LOCK_OWNER, .timeout_ms = CALL_MS};
+    if (!task_may_have_steps(task))
+        return false;
     snprintf(path, sizeof path, "%s/" STEP_LOG_NAME, task->scratch);
-    if (!task_may_have_steps(task) || access(path, F_OK) != 0)
+    if (access(path, F_OK) != 0)
         return false;
     const bool is_open = !os_spawn_role(&role, !(task->job->spec.classes & CLUSTER_MAY_ADMIN)) &&
                          !step_table_open(t, role.handles[STARTUP_NAMES], task->scratch, flags);
