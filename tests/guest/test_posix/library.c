@@ -9,6 +9,7 @@
 #include <math.h>
 #include <signal.h>
 #include <stdarg.h>
+#include <sys/mman.h>
 #include <sys/wait.h>
 #include <time.h>
 #include <wchar.h>
@@ -119,6 +120,29 @@ static void zones(void)
     FAILS(unsetenv(""), EINVAL);
 }
 
+/* A search for a longer name must not read on into the next page. */
+static void variable_at_end_of_page(void)
+{
+    const size_t page = (size_t)getpagesize();
+    char *pages = mmap(NULL, 2 * page, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+    CHECK(pages != MAP_FAILED && mprotect(pages + page, page, PROT_NONE) == 0);
+    CHECK(putenv(strcpy(pages + page - sizeof "E=a=", "E=a=")) == 0);
+    CHECK(!getenv("EDG") && !getenv("EDGES") && setenv("EDGES", "b", 1) == 0);
+    CHECK(strcmp(getenv("E"), "a=") == 0 && strcmp(getenv("EDGES"), "b") == 0);
+    CHECK(unsetenv("EDGES") == 0 && !getenv("EDGES") && unsetenv("E") == 0 && !getenv("E"));
+    CHECK(munmap(pages, 2 * page) == 0);
+}
+
+static void allocated_text(void)
+{
+    for (int length = 254; length <= 257; length++) {
+        char *text = NULL;
+        CHECK(asprintf(&text, "%*d", length, 7) == length);
+        CHECK(text && strlen(text) == (size_t)length && text[length - 1] == '7');
+        free(text);
+    }
+}
+
 static void wide_text(void)
 {
     wchar_t wide = 0;
@@ -158,6 +182,8 @@ const struct test library_tests[] = {{"allocation", allocation},
                                      {"printing", printing},
                                      {"streams", streams},
                                      {"zones", zones},
+                                     {"variable_at_end_of_page", variable_at_end_of_page},
+                                     {"allocated_text", allocated_text},
                                      {"wide_text", wide_text},
                                      {"globs", globs},
                                      {"random_after_fork", random_after_fork},
