@@ -14,6 +14,7 @@ help:
 	@echo 'make run        set up, build, boot three QEMU nodes and open the cluster shell  (N= BOOT= MEM= SMP=)'
 	@echo 'make pxe-serve  boot real machines into a cluster  (IFACE= UPLINK= CONF= DEBIAN_FIRMWARE=1)'
 	@echo 'make build      build everything'
+	@echo 'make build-times  the CPU time of a build with empty caches, by component  (GOALS=)'
 	@echo 'make sdk        build/sdk: a compiler, headers and libraries for your programs'
 	@echo 'make ports      build third-party programs with the SDK  (PORTS=)'
 	@echo 'make dist       a release tarball; make install PREFIX=DIR installs the same files'
