@@ -150,8 +150,10 @@ prune_linux() (
             ! -type d ! -name 'Kconfig*' ! -name 'Makefile*' ! -name Kbuild -delete
 )
 
-# Removes the tests and the manual, which are three quarters of the source.
-prune_openssl() { find "$1"/{demos,doc,fuzz,test} ! -type d ! -name build.info -delete; }
+# Removes the tests and the manual, which are three quarters of the source. Configure would spend half its time on their rules.
+prune_openssl() {
+    find "$1"/{demos,doc,fuzz,test} ! -type d ! -name build.info -delete && truncate -s 0 "$1"/{apps,doc,fuzz}/build.info
+}
 
 unpack_source() {
     local package=$1 work=$third/$name

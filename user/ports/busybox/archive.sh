@@ -30,10 +30,18 @@ eval "set -- $(sed -n '1s/.* -Wp,-MD,[^ ]*\(.*\) -c -o .*/\1/p' applets/.applets
 objects=$(for part in $parts; do
     make -s -f .config -f "$part/Kbuild" --eval "objects: ; @echo \$(addprefix $part/,\$(sort \$(lib-y)))" objects
 done)
-sources=()
+with_libbb=() others=()
 for object in $objects; do
-    if [ -e "${object%.o}.S" ]; then $CC "$@" -c "${object%.o}.S" -o "$object"; else sources+=("${object%.o}.c"); fi
+    if [ -e "${object%.o}.S" ]; then
+        $CC "$@" -c "${object%.o}.S" -o "$object"
+    elif grep -q '^#include "libbb.h"' "${object%.o}.c"; then
+        with_libbb+=("${object%.o}.c")
+    else
+        others+=("${object%.o}.c")
+    fi
 done
-tools/build/compile_many.py $CC "$@" -- "${sources[@]}"
+echo '#include "libbb.h"' >common.h
+tools/build/compile_many.py $CC "$@" -- common.h "${with_libbb[@]}"
+tools/build/compile_many.py $CC "$@" -- "${others[@]}"
 llvm-ar qcs "$OUT/command.a" $objects
 cp .config "$OUT"

@@ -16,6 +16,12 @@ options=(-Os -w -fno-vectorize -fno-slp-vectorize -D_GNU_SOURCE -D__ELF__ -DL_EN
     -D{OPENSSL,ENGINES,MODULES}DIR='"/dev/null"'
     -Itree{,/include,/crypto,/crypto/modes,/providers/{common/include{,/prov},implementations/include,fips/include}})
 
-tools/build/compile_many.py $CC "${options[@]}" -- "${c_files[@]}"
+# Half of the time would go into parsing the same headers. internal/deprecated.h changes them, so its users get their own copy.
+printf '#include <%s.h>\n' internal/cryptlib openssl/{asn1t,bn,core_dispatch,core_names,ec,evp,params,pem,rsa,x509v3} >current.h
+{ echo '#include <internal/deprecated.h>' && cat current.h; } >deprecated.h
+mapfile -t current < <(grep -L 'include.*internal/deprecated\.h' "${c_files[@]}")
+mapfile -t deprecated < <(grep -l 'include.*internal/deprecated\.h' "${c_files[@]}")
+tools/build/compile_many.py $CC "${options[@]}" -- current.h "${current[@]}"
+tools/build/compile_many.py $CC "${options[@]}" -- deprecated.h "${deprecated[@]}"
 sed -n 's|\(.*\)\.s$|tree/\1|p' $list | xargs -P"$(nproc)" -I% $CC -w -Qunused-arguments -c %.s -o %.o
 sed 's|\(.*\).$|tree/\1o|' $list | xargs llvm-ar qcs "$OUT/openssl.a"
