@@ -38,7 +38,8 @@ $(USER)/native/%.o: $(USER)/obj/%.o
 	@mkdir -p $(@D)
 	@$(COMPILE) $(USER_CFLAGS) -mno-implicit-float $(USER_INCLUDE_OS) -c $(patsubst gen/%,$(GEN)/%,$*).c -o $@
 native_objs = $(patsubst $(USER)/obj/%,$(USER)/native/%,$(call user_objs,$(1)))
-$(USER)/native/libos.a: $(call native_objs,$(wildcard user/libos/*.c) $(IDL_SOURCES)) $(call user_objs,$(wildcard user/libos/*.S))
+$(USER)/native/libos.a: $(call native_objs,$(wildcard user/libos/*.c) $(FREQUENT_STUBS)) \
+  $(call user_objs,$(wildcard user/libos/*.S) $(OTHER_STUBS))
 $(USER)/native/libbase.a: $(call native_objs,$(wildcard lib/base/*.c))
 $(USER)/native/libos.a $(USER)/native/libbase.a:
 	@rm -f $@

@@ -30,6 +30,7 @@ UNDO_SIM_SOURCES := $(UNDO_SIM_OWN) $(FS_MACHINES) lib/base/crc32c.c
 UNDO_SIM_FLAGS = -fno-strict-aliasing -fno-pie -Itests/host/include $(FS_TEST_FLAGS)
 $(UNDO_SIM_OWN:%.c=$(BUILD)/sim/%.o): SIM_CFLAGS += $(UNDO_SIM_FLAGS)
 $(UNDO_SIM_OWN:%.c=$(BUILD)/sim/%.o): | $(HOST_NEEDS_fs_server)
+$(BUILD)/sim/$(GEN)/%.o: private SIM_CFLAGS += $(UNOPTIMISED)
 $(BUILD)/sim/$(FS)/server/main.o: SIM_CFLAGS += $(FS_AS_MAIN)
 $(FS_HANDLERS:%.c=$(BUILD)/sim/%.o): SIM_CFLAGS += $(FS_AS_SERVER)
 $(FS_UNDO:%.c=$(BUILD)/sim/%.o): SIM_CFLAGS += $(FS_AS_MOVER)
