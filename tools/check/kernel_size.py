@@ -6,7 +6,7 @@ from pathlib import Path
 from conditionals import TOKEN
 
 BYTES_MAX = 830_000
-LINES_MAX = 46_683
+LINES_MAX = 46_700
 ASSERTIONS = ("ASSERT", "assert", "_Static_assert")
 
 

@@ -116,6 +116,37 @@ static void test_malformed(void)
     REFUSED(m->bytes[48 + 10] = 1);                  /* padding is zero */
 }
 
+static bool is_string(const struct msg *m)
+{
+    struct msg_reader r = msg_reader(m);
+    uint32_t length;
+    msg_get_string(&r, 64, &length);
+    return msg_read(&r) == E_OK;
+}
+
+/* Strings are checked a word at a time, so each place in a word counts, beside each kind of neighbour. */
+static void test_each_byte_of_a_string(void)
+{
+    static const uint8_t letters[] = {1, 'a', 0x7f, 0x80, 0x81, 0xff};
+    struct buffer *b = buffer_new();
+    for (uint32_t length = 0; length <= 25; length++)
+        for (size_t letter = 0; letter < sizeof letters; letter++) {
+            uint8_t text[25];
+            struct msg_writer w = {.m = &b->m};
+            memset(text, letters[letter], sizeof text);
+            memset(b->bytes, 0xee, 64);
+            msg_put_block(&w, text, length, 64, 1);
+            CHECK(msg_written(&w, 1) == E_OK && w.bytes == 16 + length / 8 * 8 && b->bytes[w.bytes] == 0xee);
+            CHECK(is_string(&b->m) && memcmp(b->bytes + 8, text, length) == 0);
+            for (uint32_t at = 8; at < w.bytes; at++) {
+                b->bytes[at] ^= letters[letter]; /* a zero in the text, or a letter in the padding */
+                CHECK(!is_string(&b->m));
+                b->bytes[at] ^= letters[letter];
+            }
+        }
+    free(b);
+}
+
 static void test_empty(void)
 {
     struct buffer *b = buffer_new();
@@ -165,6 +196,7 @@ int main(void)
     RUN(test_round_trip);
     RUN(test_limits);
     RUN(test_malformed);
+    RUN(test_each_byte_of_a_string);
     RUN(test_empty);
     RUN(test_any);
     return 0;

@@ -43,6 +43,19 @@ static inline void msg_move(uint8_t *to, const uint8_t *from, uint64_t count)
         __builtin_memmove(to, from, count);
 }
 
+static inline uint64_t msg_word_at(const uint8_t *at)
+{
+    uint64_t word;
+    msg_move((uint8_t *)&word, at, 8);
+    return word;
+}
+
+/* The bits of a block's last word that are padding, if the block has any. */
+static inline uint64_t msg_padding(uint64_t length)
+{
+    return UINT64_MAX << (length % 8 * 8);
+}
+
 static inline void msg_put_word(struct msg_writer *w, uint64_t value)
 {
     if (w->words < IPC_WORDS_MAX) {
@@ -68,8 +81,10 @@ static inline void msg_put_block(struct msg_writer *w, const void *data, uint64_
     uint8_t *at = w->m->bytes + w->bytes;
     msg_move(at + 8, data, length);
     msg_move(at, (const uint8_t *)&length, 8);
-    for (uint64_t i = length; i < padded; i++)
-        at[8 + i] = 0;
+    if (padded > length) {
+        uint64_t last = msg_word_at(at + padded) & ~msg_padding(length);
+        msg_move(at + padded, (const uint8_t *)&last, 8);
+    }
     w->bytes += 8 + (uint32_t)padded;
 }
 
@@ -125,7 +140,7 @@ static inline uint64_t msg_get_word(struct msg_reader *r, uint64_t max)
     } else if (TAG_BYTES(r->m->tag) - r->bytes < 8) {
         r->failed = true;
     } else {
-        msg_move((uint8_t *)&value, r->m->bytes + r->bytes, 8);
+        value = msg_word_at(r->m->bytes + r->bytes);
         r->bytes += 8;
     }
     if (value > max)
@@ -136,21 +151,21 @@ static inline uint64_t msg_get_word(struct msg_reader *r, uint64_t max)
 /* Where the block's bytes are, and in *length_out how many; NULL after a failure. */
 static inline const uint8_t *msg_get_block(struct msg_reader *r, uint32_t max, uint32_t tail, uint32_t *length_out)
 {
-    uint64_t length = 0, left = TAG_BYTES(r->m->tag) - r->bytes;
+    uint64_t left = TAG_BYTES(r->m->tag) - r->bytes;
     *length_out = 0;
     if (r->failed || left < 8) {
         r->failed = true;
         return NULL;
     }
     const uint8_t *at = r->m->bytes + r->bytes;
-    msg_move((uint8_t *)&length, at, 8);
+    uint64_t length = msg_word_at(at);
     uint64_t padded = (length + tail + 7) & ~7ull;
     if (length > max || padded > left - 8) {
         r->failed = true;
         return NULL;
     }
-    for (uint64_t i = length; i < padded; i++)
-        r->failed |= at[8 + i] != 0;
+    if (padded > length && (msg_word_at(at + padded) & msg_padding(length)))
+        r->failed = true;
     r->bytes += 8 + (uint32_t)padded;
     *length_out = (uint32_t)length;
     return at + 8;
@@ -159,8 +174,13 @@ static inline const uint8_t *msg_get_block(struct msg_reader *r, uint32_t max, u
 static inline const char *msg_get_string(struct msg_reader *r, uint32_t max, uint32_t *length_out)
 {
     const char *text = (const char *)msg_get_block(r, max, 1, length_out);
-    for (uint32_t i = 0; text && i < *length_out; i++)
-        r->failed |= text[i] == 0;
+    for (uint32_t i = 0; i < *length_out; i += 8) {
+        uint64_t word = msg_word_at((const uint8_t *)text + i);
+        if (*length_out - i < 8)
+            word |= msg_padding(*length_out);
+        if ((word - 0x0101010101010101) & ~word & 0x8080808080808080) /* one of its bytes is zero */
+            r->failed = true;
+    }
     return text;
 }
 
