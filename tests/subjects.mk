@@ -40,7 +40,7 @@ TESTS_BY_PATH := \
 TESTS_BY_PATH += \
   abi/%,lib/base/%=test,releases \
   user/libos/%,user/lib/plain/%=test,programs \
-  Makefile,linker.ld,pytest.ini,tools/mk/%,user/bin/rules.mk=test
+  Makefile,linker.ld,pytest.ini,tools/mk/%,user/bin/rules.mk=test,tools
 
 # The loader, the kernel and the cluster's log.
 TESTS_BY_PATH += \
@@ -110,7 +110,7 @@ TESTS_BY_PATH += \
   user/share/%=guest,manual \
   user/servers/address/%=host/address,site \
   tools/shoalpxe/gateway/%=site \
-  tools/shoalpxe/%,tools/pxe%,user/servers/announce/%=host,pxe,site
+  tools/shoalpxe/%,tools/pxe%,user/servers/announce/%=host,tools,pxe,site
 
 # Programs.
 TESTS_BY_PATH += \
@@ -135,7 +135,7 @@ TESTS_BY_PATH += \
   tools/shoalbench/neighbour.py=host,site \
   tools/bench.py,tools/shoalbench/size/%,user/bin/bench/%=host,boot \
   tools/patches/posixtestsuite/%=posix \
-  .ci/%,tools/check/%,tools/testing/%,tools/shoalbench/%,tools/raft/%=host
+  .ci/%,tools/check/%,tools/testing/%,tools/shoalbench/%,tools/raft/%=host,tools
 
 # Files of the tests. Those that several subjects use come before the rows of the subjects' folders.
 TESTS_BY_PATH += \
@@ -150,9 +150,9 @@ TESTS_BY_PATH += \
   $(foreach subject,$(SYSTEM_SUBJECTS),tests/system/$(subject)/%=$(subject)) \
   tests/linux_drivers/%=linux-drivers \
   tests/lwip/%=units,network \
-  tests/subjects.mk,tests/host/%=host \
+  tests/subjects.mk,tests/host/%=host,tools \
   tests/bench/native/%=units \
-  tests/sim/%=sim \
+  tests/sim/%=sim,tools \
   tests/guest/kernel/%=guest \
   tests/guest/test_process/%=host/process,guest,programs \
   tests/conformance/%=host,posix,cpython-1 \
@@ -168,10 +168,10 @@ PATH_PATTERNS := $(foreach row,$(PATH_ROWS),$(call column,1,$(row)))
 pattern_of = $(firstword $(foreach pattern,$(PATH_PATTERNS),$(if $(filter $(pattern),$(1)),$(pattern))))
 names_of_pattern = $(call column,2,$(firstword $(filter $(subst %,\%,$(1))=%,$(PATH_ROWS))))
 names_of_path = $(if $(call pattern_of,$(1)),$(call names_of_pattern,$(call pattern_of,$(1))),test)
-tests_of_area = $(filter $(HOST_OUT)/$(1)/% pytest:tests/host/$(1)/%,$(HOST_TESTS))
+tests_of_area = $(filter $(HOST_OUT)/$(1)/% pytest:tests/host/$(1)/%,$(HOST_TESTS) $(LONG_TESTS_tools))
 tests_named = $(or $(TESTS_$(1)),$(LONG_TESTS_$(1)),$(if $(filter host/%,$(1)),$(call tests_of_area,$(1:host/%=%))),\
   $(error TESTS_BY_PATH names $(1), which has no tests))
-own_tests = $(or $(filter pytest:$(1),$(SYSTEM_FILES:%=pytest:%) $(HOST_TESTS)),\
+own_tests = $(or $(filter pytest:$(1),$(SYSTEM_FILES:%=pytest:%) $(HOST_TESTS) $(LONG_TESTS_tools)),\
   $(if $(filter tests/host/%,$(1)),$(call tests_of_area,$(word 3,$(subst /, ,$(1))))))
 # A file that runs whole does not also run for its `gate` tests.
 without_repeats = $(filter-out $(addsuffix $(comma)-m$(comma)gate,$(1)),$(sort $(1)))

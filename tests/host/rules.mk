@@ -10,7 +10,8 @@
 #       HOST_NEEDS_AREA  := $(GEN)/x.h                 files that must exist before anything of the area is compiled
 #       HOST_RUN_NEEDS_AREA := $(BUILD)/shoal.img      files that must exist before the area's tests run
 #
-# `make test-host` runs all; `make test-host AREA=x` one area. <test/check.h> has CHECK() for programs that want it.
+# `make test-host` runs the part of `make test`; `make test-host AREA=x` all of one area.
+# <test/check.h> has CHECK() for programs that want it.
 HOST_OUT := $(BUILD)/host
 HOST_AREAS := $(sort $(patsubst tests/host/%/,%,$(dir $(wildcard tests/host/*/test_*.c))))
 
@@ -69,4 +70,7 @@ AREA ?=
 HOST_RUN_AREAS := $(if $(AREA),$(AREA),$(sort $(HOST_AREAS) $(patsubst tests/host/%/rules.mk,%,$(wildcard tests/host/*/rules.mk))))
 
 HOST_PYTHON := $(addprefix pytest:,$(wildcard tests/host/$(or $(AREA),*)/test_*.py))
+ifeq ($(AREA),)
+HOST_PYTHON := $(filter-out $(LONG_TESTS_tools),$(HOST_PYTHON)) $(LONG_TESTS_tools:%=%,-m,gate)
+endif
 HOST_TESTS := $(HOST_PYTHON) $(HOST_TESTS) $(foreach area,$(HOST_RUN_AREAS),$(HOST_PROGRAMS_$(area)))

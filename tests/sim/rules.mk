@@ -1,5 +1,5 @@
 # The simulator: tests/sim with the same lib/, logstore and lib/node sources as Shoal runs, optimised, assertions on.
-#   make test-sim                  400 seeds, as part of the tests
+#   make test-sim                  200 seeds, as part of the tests
 #   make sim SEEDS=N [SEED=FIRST]  any number;  $(SIM) --seed S --trace replays one and tells what happened;
 #                                  $(SIM) --shrink S makes a failing one small
 #   make mutants [ONLY=PART] [KEEP=FOLDER]  every planted bug of tests/sim/mutants must be found within 1,000 seeds
@@ -39,8 +39,8 @@ explore: $(EXPLORE)
 KEPT_SEEDS := 516697437 700000122
 SIM_TESTS += $(KEPT_SEEDS:%=$(SIM),--seed,%)
 SIM_TESTS += $(SIM),--seed,2002926,--no-minimum # a lease ends between the slices of a close
-SIM_TESTS += $(SIM),--seeds,400 $(EXPLORE),--states,150000,--depth,14
-LONG_TESTS_simulators += $(EXPLORE),--states,300000,--depth,16,--crashes,0,--copies,0
+SIM_TESTS += $(SIM),--seeds,200 $(EXPLORE),--states,150000,--depth,14
+LONG_TESTS_simulators += $(SIM),--seed,201,--seeds,200 $(EXPLORE),--states,300000,--depth,16,--crashes,0,--copies,0
 .PHONY: sim mutants
 sim: $(SIM)
 	@$(SIM) --seeds $(SEEDS) --seed $(SEED) $(JOBS:%=--jobs %)

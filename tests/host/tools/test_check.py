@@ -49,6 +49,7 @@ def run(tree, part):
 
 
 @pytest.mark.parametrize("part", ["includes", "static", "changed", "abi"])
+@pytest.mark.gate
 def test_tree_in_order_passes(tree, part):
     assert run(tree, part) == (0, f"check {part}: ok\n")
 

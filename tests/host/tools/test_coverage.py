@@ -70,6 +70,7 @@ def test_what_is_taken_or_gone_must_not_be_explained(tree, change):
     assert status == 1 and f"explained in list, but taken or gone: {MISSED[1]}" in told
 
 
+@pytest.mark.gate
 def test_too_little_fails(tree):
     assert judged(tree, LISTED, least=51) == (1, ["lib/small: 50.0 % of the ways, at least 51.0 % are wanted"])
 

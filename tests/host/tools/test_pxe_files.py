@@ -11,7 +11,7 @@ BUILD = pathlib.Path(paths.build_folder())
 
 
 @pytest.mark.parametrize("name, damage", [
-    (files.BUNDLE, lambda data: data[:len(data) // 2]), (files.BUNDLE, lambda data: b""),
+    pytest.param(files.BUNDLE, lambda data: data[:len(data) // 2], marks=pytest.mark.gate), (files.BUNDLE, lambda data: b""),
     (files.BUNDLE, lambda data: data[:len(data) // 2].ljust(len(data), b"\0")),
     (files.LOADER, lambda data: data[:len(data) // 2]), (files.LOADER, lambda data: b"")], ids=range(5))
 def test_a_damaged_file_is_refused_and_the_last_good_one_stays(tmp_path, name, damage):

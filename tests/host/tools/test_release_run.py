@@ -48,6 +48,7 @@ def tier(tmp_path, monkeypatch):
     return Tier(tmp_path)
 
 
+@pytest.mark.gate
 def test_every_subject_runs_once(tier):
     tier.script("upgrade", "echo '3 passed, 0 failed'")
     assert tier.run("--list") == (0, "") and tier.table["a"] == ["not run"]

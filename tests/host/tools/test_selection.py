@@ -27,12 +27,21 @@ def test_every_system_test_file_is_in_one_subject():
     assert repeats and {entry.split(",")[0] for entry in repeats} <= set(files)
 
 
+def test_each_file_of_the_tools_runs_whole_in_the_gate_or_in_their_subject():
+    files = {f"pytest:{path.relative_to(TOP)}" for path in TOP.glob("tests/host/tools/test_*.py")}
+    gate, subject = set(selected("--eval=names: ; @echo $(HOST_TESTS)", "names")), set(selected("test-long", "SUBJECT=tools"))
+    assert subject == files - gate and {f"{entry},-m,gate" for entry in subject} <= gate
+    assert set(selected("test-changed", "CHANGED=tests/host/tools/conftest.py")) == files
+    assert selected("test-changed", "CHANGED=tests/host/tools/test_check.py") == ["pytest:tests/host/tools/test_check.py"]
+
+
 def test_the_release_table_has_every_subject():
     subjects = selected("--eval=names: ; @echo $(SUBJECTS)", "names")
     rows = make("test-release").stdout.splitlines()
     assert [row.split()[0] for row in rows] == ["subject", *subjects, "upgrade", "machines", "total"]
 
 
+@pytest.mark.gate
 def test_a_test_file_selects_itself_and_a_page_nothing():
     paths = "tests/system/checkpoints/test_undo.py docs/internals/log.md"
     assert selected("test-changed", f"CHANGED={paths}") == ["pytest:tests/system/checkpoints/test_undo.py"]

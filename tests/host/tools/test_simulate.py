@@ -75,6 +75,7 @@ def test_trace_tells_one_story(written):
     assert leaders
 
 
+@pytest.mark.gate
 def test_same_seed_same_story(written, tmp_path):
     run_seed(written[2], tmp_path)
     assert (tmp_path / "trace").read_bytes() == (written[0] / "trace").read_bytes()

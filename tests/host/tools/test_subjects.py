@@ -39,6 +39,7 @@ def faults(tree: pathlib.Path) -> list[str]:
     return found
 
 
+@pytest.mark.gate
 def test_a_tree_in_order_passes(tree: pathlib.Path) -> None:
     assert faults(tree) == []
 

@@ -44,7 +44,6 @@ def output(sh, name):
     return [line for line in sh(f"job logs {name}").splitlines() if not line.startswith(("at ", "job: "))]
 
 
-@pytest.mark.gate
 def test_a_loss_takes_back_only_what_the_task_alone_did(sh):
     continuing = {
         "state": "for g in first last; do echo $g >> out; echo $g > new; mv new state; gate $g; done",
