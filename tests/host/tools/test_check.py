@@ -54,7 +54,9 @@ def test_tree_in_order_passes(tree, part):
     assert run(tree, part) == (0, f"check {part}: ok\n")
 
 
-@pytest.mark.parametrize("size, lines, excess", [(830_000, 46_675, None), (830_001, 9, "bytes by 1;"), (9, 46_676, "code by 1;")])
+@pytest.mark.parametrize("size, lines, excess", [
+    (kernel_size.BYTES_MAX, kernel_size.LINES_MAX, None), (kernel_size.BYTES_MAX + 1, 9, "bytes by 1;"),
+    (9, kernel_size.LINES_MAX + 1, "code by 1;")])
 def test_kernel_size(tmp_path, size, lines, excess):
     files = {"kernel/a.c": "a;\n\n" * (lines - 2), "lib/b.c": "b;\n", "lib/both.h": "c;\n", "lib/unused.c": "d;\n",
              "build/kernel/objects.list": "build/a.o\nbuild/b.o\n", "build/b.d": "build/b.o: lib/b.c lib/both.h\n",
@@ -65,6 +67,11 @@ def test_kernel_size(tmp_path, size, lines, excess):
     subprocess.run(["clang", "-c", "-x", "assembler", "-o", tmp_path / "build/kernel.elf", "-"], input=f".skip {size}\n", text=True, check=True)
     status, output = run(tmp_path, "size")
     assert status == bool(excess) and (excess or "check size: ok") in output
+
+
+def test_the_manual_has_the_kernels_limits():
+    page = (TOP / "docs/internals/kernel-size.md").read_text()
+    assert f"| {kernel_size.BYTES_MAX:,} |" in page and f"| {kernel_size.LINES_MAX:,} |" in page
 
 
 @pytest.mark.parametrize("source, lines", [
