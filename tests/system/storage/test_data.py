@@ -109,7 +109,7 @@ def test_an_unsynced_write_does_not_undo_a_later_one_of_another_node(cluster):
 
 @pytest.mark.parametrize("mode", ["together", "unsynced"])
 def test_ranks_on_all_nodes_write_their_parts_of_one_file(cluster, mode):
-    folder = f"/data/{mode}"
+    folder = f"/data/ranks-{mode}"
     run(cluster, 1, f"mkdir {folder}")
     with concurrent.futures.ThreadPoolExecutor() as pool:
         list(pool.map(lambda node: run(cluster, node, f"shared_file {mode} {folder} {node - 1} 3 70000 10"), NODES))
