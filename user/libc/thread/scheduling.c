@@ -3,6 +3,7 @@
 #define _GNU_SOURCE
 #include <shoal/process_state.h>
 #include <shoal/runtime.h>
+#include <signal.h>
 #include <sys/resource.h>
 #include <unistd.h>
 
@@ -11,11 +12,6 @@
 
 #define REAL_TIME_PRIORITY_MAX 99
 #define SLICE_NS               10000000
-
-static int as_result(int error)
-{
-    return error ? libc_fail(error) : 0;
-}
 
 int shoal_policy_priorities(int policy)
 {
@@ -86,8 +82,10 @@ int sched_setscheduler(pid_t pid, int policy, const struct sched_param *paramete
         return -1;
     const int error = shoal_policy_change(stored_policy(now), stored_policy(policy), parameters->sched_priority,
                                           own && process_own_usage(false).threads == 1);
-    if (error || policy == now)
-        return as_result(error);
+    if (error)
+        return libc_fail(error);
+    if (!own && policy == now) /* even this needs the right to signal the process */
+        return kill(pid, 0);
     if (!own)
         return libc_fail(EPERM);
     shoal_inherited_more()->policy = (uint32_t)stored_policy(policy);

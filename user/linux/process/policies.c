@@ -2,6 +2,7 @@
  * processes show the defaults, and cannot be changed. SCHED_BATCH and I/O priorities are hints that are only kept. */
 #include <sched.h>
 #include <shoal/process_state.h>
+#include <signal.h>
 #include <sys/resource.h>
 #include <unistd.h>
 
@@ -35,7 +36,7 @@ static long set_policy(pid_t thread, int policy, long priority)
     if (now < 0)
         return now;
     const int error = shoal_policy_change((int)now, policy, priority, !tasks->next && !process_of_thread(thread));
-    if (error || policy == now)
+    if (error)
         return error == EPERM ? unsupported(EPERM, "policy", (unsigned)policy) : -error;
     runtime_lock();
     struct task *own = task_find(thread);
@@ -44,7 +45,11 @@ static long set_policy(pid_t thread, int policy, long priority)
     if (own && own->id == getpid())
         shoal_inherited_more()->policy = (uint32_t)policy;
     runtime_unlock();
-    return own ? 0 : unsupported(EPERM, "another process", 0);
+    if (own)
+        return 0;
+    if (policy == now) /* even this needs the right to signal the process */
+        return result(kill(thread, 0));
+    return unsupported(EPERM, "another process", 0);
 }
 
 LINUX_CALL(sched_setscheduler, pid_t thread, int policy, const int *priority)
