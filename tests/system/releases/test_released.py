@@ -8,6 +8,7 @@ from typing import Any
 
 import pytest
 from access_clients import TOP, Api, ok, run, shell
+from further_disks import attach
 from images import add_image
 from limits import HANG_S
 from sdk_build import image_with
@@ -50,17 +51,12 @@ def clocks(answers):
     return {str(node): {"extra": ["-rtc", time.strftime("base=%Y-%m-%dT%H:%M:%S", day_after)]} for node in NODES}
 
 
-def attach(recorded: pathlib.Path, name: str) -> list[str]:
-    return ["-drive", f"if=none,id={name},format=raw,cache=unsafe,file={recorded / 'disks' / name}",
-            "-device", f"virtio-blk-pci,drive={name},serial={name}"]
-
-
 @pytest.fixture
 def machines(recorded, answers, clocks):
     """The clocks, and the further disks that the nodes had."""
     settings = {node: {"extra": list(own["extra"])} for node, own in clocks.items()}
     for name, node in answers.get("disks", {}).items():
-        settings[str(node)]["extra"] += attach(recorded, name)
+        settings[str(node)]["extra"] += attach(recorded / "disks", name)
     return settings
 
 
@@ -417,7 +413,7 @@ def test_the_whole_backup_restores(recorded, answers, clocks, node, chain):
 def test_the_mirrored_disks_open(recorded: pathlib.Path, answers: Any, clocks: Any, logs: pathlib.Path,
                                  loses_log_disk: bool) -> None:
     """The jobs that the questions name have left the tables, so their answers come from the files of the history."""
-    printed, disk = answers["mirror"]["printed"], attach(recorded, answers["mirror"]["disk"])
+    printed, disk = answers["mirror"]["printed"], attach(recorded / "disks", answers["mirror"]["disk"])
     cluster = Cluster.up(folder=str(recorded / "mirror"), attached=True, accel="tcg", logs=str(logs), cpu=answers["cpu"], nodes=1,
                          conf=[(0, "genesis = yes")], node_settings={"1": {"extra": clocks["1"]["extra"] + disk}})
     try:

@@ -3,6 +3,7 @@ import concurrent.futures
 import json
 import threading
 
+from further_disks import attach
 from limits import HANG_S
 
 NODES = (1, 2, 3)
@@ -12,13 +13,6 @@ def run(cluster, node, command):
     result = cluster.exec(node, command, limit=HANG_S)
     assert result.status == 0, (command, result)
     return result.text
-
-
-def attach(folder, name, size):
-    with open(folder / name, "wb") as image:
-        image.truncate(size)
-    return ["-drive", f"if=none,id={name},format=raw,cache=unsafe,file={folder / name}",
-            "-device", f"virtio-blk-pci,drive={name},serial={name}"]
 
 
 def wait_stores(cluster, count):
