@@ -10,4 +10,4 @@ $(IDL_STAMP): tools/build/msggen.py abi/errno.def $(IDL_MSGS)
 
 IDL_SOURCES := $(foreach name,$(IDL_NAMES),$(GEN)/idl/$(name)_client.c $(GEN)/idl/$(name)_server.c)
 # Naming the headers makes make read their times after they were generated.
-$(IDL_SOURCES) $(foreach name,$(IDL_NAMES),$(GEN)/idl/$(name).h $(GEN)/idl/$(name)_codec.h): $(IDL_STAMP) ;
+$(IDL_SOURCES) $(foreach name,$(IDL_NAMES),$(addprefix $(GEN)/idl/$(name),.h _codec.h _types.h)): $(IDL_STAMP) ;

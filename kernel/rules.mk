@@ -20,7 +20,7 @@ $(eval $(call BEARSSL_RULES,$(KERNEL_OUT)/bearssl,$$(KERNEL_CFLAGS) $(KERNEL_HAR
 
 $(KERNEL_OBJS): $(FLAGS) kernel/rules.mk
 $(KERNEL_OUT)/%.o: %.c | $(IDL_STAMP) $(THIRD)/bearssl/src.stamp
-	@mkdir -p $(@D)
+	@$(MAKE_FOLDER)
 	@$(COMPILE) $(KERNEL_CFLAGS) $(KERNEL_HARDENING) $(KERNEL_INCLUDES) -c $< -o $@
 
 # Code for booting, reports and operators is built for size. It stays out of link-time optimisation, which also shortens the link.
@@ -48,7 +48,7 @@ $(call kernel_objects,$(KERNEL_COLD)): KERNEL_CFLAGS += -Oz -fno-lto
 $(KERNEL_OUT)/kernel/ipc/ipc_unlocked.o: KERNEL_CFLAGS += -fomit-frame-pointer
 
 $(KERNEL_OUT)/%.o: %.S
-	@mkdir -p $(@D)
+	@$(MAKE_FOLDER)
 	@$(COMPILE) $(KERNEL_CFLAGS) $(KERNEL_INCLUDES) -c $< -o $@
 
 KERNEL_LINK = $(LLD) $(WHOLE_LDFLAGS) -static -nostdlib -z max-page-size=4096 -z noexecstack --build-id=none --gc-sections -T linker.ld

@@ -18,7 +18,7 @@ LWIP_OBJS := $(LWIP_SOURCES:$(LWIP)/%.c=$(USER)/lwip/%.o)
 
 $(LWIP_SOURCES): $(LWIP).stamp ;
 $(LWIP_OBJS): $(USER)/lwip/%.o: $(LWIP)/%.c $(LWIP_HEADERS)
-	@mkdir -p $(@D)
+	@$(MAKE_FOLDER)
 	@$(COMPILE) $(USER_CFLAGS) $(LWIP_FLAGS) $(LWIP_FLAGS_$(*F)) $(LWIP_REDIRECTS_$(*F)) -Iuser/lib/plain/include -c $< -o $@
 	@$(if $(LWIP_REDIRECTS_$(*F)),tools/build/check_redirects.sh $@ $(LWIP_REDIRECTS_$(*F)))
 -include $(LWIP_OBJS:.o=.d)

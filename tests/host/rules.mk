@@ -34,7 +34,7 @@ $(SANITIZED_FS:%.c=$(SANITIZED)/%.o): SANITIZED_FLAGS += $(FS_INCLUDE) -Itools/l
 $(SANITIZED_FS:%.c=$(SANITIZED)/%.o): | $(THIRD)/xxhash/src.stamp
 $(FAKE_KERNEL:%.c=$(SANITIZED)/%.o): SANITIZED_FLAGS += $(FAKE_KERNEL_FLAGS)
 $(SANITIZED)/%.o: %.c tests/host/rules.mk $(FLAGS) | $(BEARSSL).stamp
-	@mkdir -p $(@D)
+	@$(MAKE_FOLDER)
 	@$(COMPILE) $(HOST_CFLAGS) $(FUZZ_COVERAGE) $(SANITIZED_FLAGS) -c $< -o $@
 -include $(SANITIZED_SOURCES:%.c=$(SANITIZED)/%.d)
 
@@ -49,7 +49,7 @@ host_linker = $(if $(findstring --wrap,$(1)),,-fuse-ld=lld)
 # $(1) area, $(2) source that is not shared, $(3) flags.
 define HOST_OBJECT
 $(HOST_OUT)/$(1)/obj/$(2:.c=.o): $(2) $(wildcard tests/host/$(1)/rules.mk) | $$(HOST_NEEDS_$(1))
-	@mkdir -p $$(@D)
+	@$$(MAKE_FOLDER)
 	@$$(COMPILE) $$(HOST_CFLAGS) $(3) -Iabi/include -Itests/host/include $$(HOST_FLAGS_$(1)) -c $$< -o $$@
 -include $(HOST_OUT)/$(1)/obj/$(2:.c=.d)
 endef

@@ -17,7 +17,7 @@ SEEDS ?= 1000
 SEED  ?= 1
 
 $(BUILD)/sim/%.o: %.c tests/sim/rules.mk
-	@mkdir -p $(@D)
+	@$(MAKE_FOLDER)
 	@$(COMPILE) $(SIM_CFLAGS) -c $< -o $@
 $(SIM_OBJECTS): | $(BUILD)/host/bearssl.a
 $(SIM): $(SIM_OBJECTS) $(BUILD)/host/bearssl.a

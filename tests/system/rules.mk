@@ -25,7 +25,7 @@ AGE_TOOLS := $(BUILD)/age/history $(BUILD)/age/volume
 AGE_HISTORY := $(patsubst %.c,$(BUILD)/age/obj/%.o,tests/system/age/history.c tests/host/lib/base_assert.c $(wildcard user/lib/jobs/history_*.c) \
   $(addprefix user/lib/jobs/,segments.c store.c))
 $(BUILD)/age/obj/%.o: %.c tests/system/rules.mk
-	@mkdir -p $(@D)
+	@$(MAKE_FOLDER)
 	@$(COMPILE) $(SIM_CFLAGS) -Iuser/lib/jobs/include -Itests/host/include -D_DEFAULT_SOURCE -DSTORE_MOUNT='"data"' -c $< -o $@
 $(BUILD)/age/history: $(AGE_HISTORY) $(patsubst %.c,$(BUILD)/sim/%.o,$(wildcard lib/sched/*/*.c) \
   $(addprefix lib/base/,crc32c.c format.c sha256.c shares.c))

@@ -2,8 +2,10 @@
 """msggen: from abi/idl/*.msg to C. The language is described in abi/idl/README.md.
 
 For a service X it writes into the output folder
-    idl/X_codec.h    numbers, the structs that a message's fields are read into, encoders and decoders: pure, for kernel too
-    idl/X.h          client stubs and, for servers, the table of handlers and its dispatcher (needs libos)
+    idl/X_types.h    numbers, and the structs that a message's fields are read into
+    idl/X_codec.h    those types with their encoders and decoders: pure, for kernel too
+    idl/X.h          client stubs and, for servers, the table of handlers and its dispatcher (needs libos). It includes
+                     the codecs unless IDL_WITHOUT_CODECS is defined, which saves the time to parse them.
     idl/X_client.c   the stubs
     idl/X_server.c   the dispatcher
 and for all services together
@@ -247,24 +249,34 @@ def constant(service, op):
     return f'{service.name}_op_{op.name}'.upper()
 
 
-def codec_op(service, op):
+def types_op(service: Service, op: Op) -> str:
     name = f'{service.name}_{op.name}'
     fails = f' Own errors: {", ".join(op.fails)}.' if op.fails else ''
     limits = [f'#define {name.upper()}_{f.name.upper()}_MAX {f.size}u\n' for f in op.ins + op.outs if f.block]
     return '\n'.join([
         f'/* {op.text}.{fails} */\n' + ''.join(limits) + struct_text(f'{name}_in', op.ins, 'in'),
-        struct_text(f'{name}_out', op.outs, 'out'),
+        struct_text(f'{name}_out', op.outs, 'out')])
+
+
+def codec_op(service, op):
+    name = f'{service.name}_{op.name}'
+    return '\n'.join([
         encoder(f'{name}_in', op.ins, constant(service, op)), decoder(f'{name}_in', op.ins),
         encoder(f'{name}_out', op.outs, None), decoder(f'{name}_out', op.outs)])
 
 
-def codec_header(service):
+def types_header(service: Service) -> str:
     numbers = ''.join(f'    {constant(service, op)} = {service.number + op.number:#06x},\n' for op in service.ops)
     upper = service.name.upper()
-    return (banner(service, 'Pure encoders and decoders.') +
+    return (banner(service, 'Numbers and structs.') +
             f'#pragma once\n\n#include <base/msg.h>\n\n/* {service.text} */\n'
             f'#define {upper}_SERVICE {service.number:#06x}u\n#define {upper}_LEVEL {service.level}u\n\n'
-            f'enum {service.name}_ops {{\n{numbers}}};\n\n' + '\n'.join(codec_op(service, op) for op in service.ops))
+            f'enum {service.name}_ops {{\n{numbers}}};\n\n' + '\n'.join(types_op(service, op) for op in service.ops))
+
+
+def codec_header(service):
+    return (banner(service, 'Pure encoders and decoders.') + f'#pragma once\n\n#include <idl/{service.name}_types.h>\n\n' +
+            '\n'.join(codec_op(service, op) for op in service.ops))
 
 
 # --- writing: the client -----------------------------------------------------------------------------------------------
@@ -340,7 +352,8 @@ def stub(service, op):
 
 
 def client_source(service):
-    return (banner(service, 'Client stubs.') + f'#include <idl/{service.name}.h>\n#include <os/stub.h>\n\n' +
+    return (banner(service, 'Client stubs.') +
+            f'#include <idl/{service.name}.h>\n#include <idl/{service.name}_codec.h>\n#include <os/stub.h>\n\n' +
             '\n'.join(stub(service, op) for op in service.ops))
 
 
@@ -377,7 +390,8 @@ def server_source(service):
     name = service.name
     cases = ''.join(f'    case {constant(service, op)}:\n        return {name}_{op.name}_dispatch(server, r);\n'
                     for op in service.ops)
-    return (banner(service, 'Dispatcher.') + f'#include <idl/{name}.h>\n#include <os/serve.h>\n#include <os/syscall.h>\n\n' +
+    return (banner(service, 'Dispatcher.') +
+            f'#include <idl/{name}.h>\n#include <idl/{name}_codec.h>\n#include <os/serve.h>\n#include <os/syscall.h>\n\n' +
             '\n'.join(dispatch_case(service, op) for op in service.ops) +
             f'\nerr_t {name}_dispatch(const void *handlers, struct request *r)\n{{\n'
             f'    const struct {name}_server *server = handlers;\n    switch (TAG_OP(r->in.tag)) {{\n{cases}'
@@ -391,7 +405,8 @@ def service_header(service):
     handlers = ''.join(f'    err_t (*{op.name})(struct request *r, const struct {name}_{op.name}_in *in, '
                        f'struct {name}_{op.name}_out *out);\n' for op in service.ops)
     return (banner(service, 'Stubs and server table.') +
-            f'#pragma once\n\n#include <idl/{name}_codec.h>\n\nstruct request;\n\n'
+            f'#pragma once\n\n#include <idl/{name}_types.h>\n'
+            f'#ifndef IDL_WITHOUT_CODECS\n#include <idl/{name}_codec.h>\n#endif\n\nstruct request;\n\n'
             f'/* Client stubs. Strings are ended by 0; a string\'s *_out has room for its MAX and the 0; results not wanted may\n'
             f' * be NULL (unwanted handles are closed). */\n{stubs}\n'
             f'/* A server\'s handlers; see os/serve.h. What `in` points to is gone when the handler returns; handles in it are\n'
@@ -444,6 +459,7 @@ def main(arguments):
         return 1
     for service in services:
         base = os.path.join(options.out, 'idl', service.name)
+        write_if_changed(base + '_types.h', types_header(service))
         write_if_changed(base + '_codec.h', codec_header(service))
         write_if_changed(base + '.h', service_header(service))
         write_if_changed(base + '_client.c', client_source(service))

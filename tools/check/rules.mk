@@ -32,7 +32,7 @@ COVERAGE_AREAS := raft tables seal link
 COVERAGE_TESTS := $(foreach a,$(COVERAGE_AREAS),$(patsubst tests/host/$(a)/%.c,$(COVERAGE)/$(a)-%,$(wildcard tests/host/$(a)/test_*.c)))
 
 $(COVERAGE)/obj/lib/%.o: lib/%.c | $(BUILD)/host/bearssl.a
-	@mkdir -p $(@D)
+	@$(MAKE_FOLDER)
 	@$(COMPILE) $(COVERAGE_CFLAGS) $(COVERAGE_FLAGS) -c $< -o $@
 -include $(COVERED_OBJECTS:.o=.d)
 $(COVERAGE)/libcovered.a: $(COVERED_OBJECTS)

@@ -10,13 +10,13 @@ USER_INCLUDE_C := -isystem user/libc/newlib -isystem user/libc/include -isystem 
 USER_COMPILE = $(COMPILE) $(USER_CFLAGS) $(WARN) $(USER_INCLUDE) -c $< -o $@
 
 $(USER)/obj/gen/%.o: $(GEN)/%.c
-	@mkdir -p $(@D)
+	@$(MAKE_FOLDER)
 	@$(USER_COMPILE)
 $(USER)/obj/%.o: %.c
-	@mkdir -p $(@D)
+	@$(MAKE_FOLDER)
 	@$(USER_COMPILE)
 $(USER)/obj/%.o: %.S
-	@mkdir -p $(@D)
+	@$(MAKE_FOLDER)
 	@$(USER_COMPILE)
 
 # $(1) sources -> their objects.
@@ -40,5 +40,10 @@ INTEGER_ONLY := lwip obj/user/libos obj/user/lib/plain obj/gen obj/lib/base obj/
 $(foreach folder,$(INTEGER_ONLY),$(USER)/$(folder)/%.o): USER_CFLAGS += -mno-implicit-float
 
 # Commands that mostly wait for servers are optimised for size, which also compiles faster.
-SMALL := obj/user/lib/control programs/example $(patsubst %,programs/bin/%.dir,shoal fs hw login)
+SMALL := obj/user/lib/control programs/example $(patsubst %,programs/bin/%.dir,shoal fs hw login image tar noded \
+  addressd announce ifconfig ping trace) programs/lib/core.dir programs/lib/stack.dir
 $(foreach folder,$(SMALL),$(USER)/$(folder)/%.o): private USER_CFLAGS += -Os
+
+# Generated and third-party code gets only line tables, which are enough for backtraces.
+LINES_ONLY := obj/gen native/gen obj/$(THIRD) programs/bin/lua.dir
+$(foreach folder,$(LINES_ONLY),$(USER)/$(folder)/%.o): private USER_CFLAGS += -g1

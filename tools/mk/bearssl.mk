@@ -26,13 +26,13 @@ $(X25519_SOURCE): $(THIRD)/openssl/src.stamp tools/mk/bearssl.mk
 bearssl_objs = $(patsubst $(BEARSSL)/src/%.c,$(1)/%.o,$(BEARSSL_SRCS)) $(GCM_PARTS:%=$(1)/%.o) $(1)/ec/x25519.o
 define BEARSSL_RULES
 $(1)/ec/x25519.o: $(X25519_SOURCE)
-	@mkdir -p $$(@D)
+	@$$(MAKE_FOLDER)
 	@$$(COMPILE) $(2) -w -c $$< -o $$@
 $(GCM_PARTS:%=$(1)/%.o): $(1)/%.o: $(GCM_SOURCES)/%.S
-	@mkdir -p $$(@D)
+	@$$(MAKE_FOLDER)
 	@$$(COMPILE) $(2) -w -Qunused-arguments -Wa,--noexecstack -c $$< -o $$@
 $(1)/%.o: $(BEARSSL)/src/%.c
-	@mkdir -p $$(@D)
+	@$$(MAKE_FOLDER)
 	@$$(COMPILE) $(2) $$(BEARSSL_FLAGS) -c $$< -o $$@
 endef
 $(BEARSSL_SRCS) $(BEARSSL)/inc/bearssl.h: $(THIRD)/bearssl/src.stamp ;

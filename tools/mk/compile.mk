@@ -21,7 +21,10 @@ export CCACHE_NAMESPACE := $(firstword $(shell cksum <<<'$(HIDING_HEADERS)'))
 export NAMESAKES := $(filter-out $(HIDING_HEADERS),$(SPELLED_ALIKE))
 
 CCACHE := tools/build/ccache.sh
-COMPILE = $(CCACHE) $(CLANG) -fdebug-compilation-dir=. -MD -MP
+# The few files that encode or decode a message themselves include <idl/NAME_codec.h>.
+COMPILE = $(CCACHE) $(CLANG) -fdebug-compilation-dir=. -MD -MP -DIDL_WITHOUT_CODECS
+# Creates the target's folder, and starts no process if that exists.
+MAKE_FOLDER = $(if $(realpath $(@D)),,mkdir -p $(@D))
 
 # Links depend on this. tools/mk/image.mk stores the folder in the cache.
 LINK_CACHE := $(BUILD)/lto/.key

@@ -9,7 +9,7 @@ PROGRAM_LDFLAGS := $(WHOLE_LDFLAGS) -static -nostdlib --gc-sections -z max-page-
 # The same source can be in several programs with different flags: objects lie below the program's own folder.
 define PROGRAM_OBJECT
 $(USER)/programs/$(1).dir/$(2:.c=.o): $(2) $$(FLAGS) | $$(IDL_STAMP)
-	@mkdir -p $$(@D)
+	@$$(MAKE_FOLDER)
 	@$$(COMPILE) $$(USER_CFLAGS) $$(WARN) $$(USER_INCLUDE_OS) $(3) -c $$< -o $$@
 -include $(USER)/programs/$(1).dir/$(2:.c=.d)
 endef

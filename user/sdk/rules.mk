@@ -35,7 +35,7 @@ SDK_SOURCES := $(shell find user/sdk abi lib/base/include user/libos/include use
 # libos and libbase as machine code. The tree's own archives hold LLVM bitcode, which every link would compile again.
 # Each object is remade when its bitcode is, which covers its headers.
 $(USER)/native/%.o: $(USER)/obj/%.o
-	@mkdir -p $(@D)
+	@$(MAKE_FOLDER)
 	@$(COMPILE) $(USER_CFLAGS) -mno-implicit-float $(USER_INCLUDE_OS) -c $(patsubst gen/%,$(GEN)/%,$*).c -o $@
 native_objs = $(patsubst $(USER)/obj/%,$(USER)/native/%,$(call user_objs,$(1)))
 $(USER)/native/libos.a: $(call native_objs,$(wildcard user/libos/*.c) $(FREQUENT_STUBS)) \

@@ -32,7 +32,7 @@ FUZZ_OBJECTS := $(call sanitized_objects,$(FUZZ),$(FUZZ_SOURCES))
 FUZZ_PROGRAMS := $(FUZZ_NAMES:%=$(FUZZ)/fuzz_%)
 
 $(FUZZ)/obj/%.o: %.c tests/host/fuzz/rules.mk | $(IDL_STAMP) $(BUILD)/host/bearssl.a
-	@mkdir -p $(@D)
+	@$(MAKE_FOLDER)
 	@$(COMPILE) $(FUZZ_CFLAGS) -fsanitize=fuzzer-no-link -c $< -o $@
 $(FUZZ)/obj/tests/host/fuzz/fuzz_codecs.o: $(FUZZ)/codecs.h
 $(FUZZ)/codecs.h: $(IDL_STAMP)
@@ -57,7 +57,7 @@ $(FUZZ_HTTP_OBJECTS) $(FUZZ_SFTP_OBJECTS): FUZZ_CFLAGS += -D_GNU_SOURCE -include
   $(ACCESS_INCLUDE) $(CONTROL_INCLUDE) -Iuser/libos/include
 $(FUZZ_HTTP_OBJECTS) $(FUZZ_SFTP_OBJECTS): | $(ACCESS_NEEDS)
 $(FUZZ)/third/%.o: $(ACCESS_NEEDS) tests/host/fuzz/rules.mk
-	@mkdir -p $(@D)
+	@$(MAKE_FOLDER)
 	@$(COMPILE) -O1 $(UNOPTIMISED) -g -w -fno-pie -ffunction-sections -fsanitize=address,fuzzer-no-link -D_GNU_SOURCE $(ACCESS_INCLUDE) \
 	  -c $(THIRD)/$*.c -o $@
 $(FUZZ)/fuzz_http: $(FUZZ_HTTP_OBJECTS) $(PARSERS_SANITIZED)
@@ -86,7 +86,7 @@ $(FUZZ)/fuzz_merge: $(FUZZ_MERGE_OBJECTS)
 $(FUZZ)/fuzz_scsi: $(FUZZ)/obj/drivers/lib/block_identity.o
 $(FUZZ)/fuzz_zone: $(FUZZ)/obj/tests/host/fuzz/file.o $(patsubst %,$(FUZZ)/musl/%.o,__tz __month_to_secs __year_to_secs)
 $(FUZZ)/musl/%.o: $(MUSL_TREE).stamp tests/host/fuzz/musl_zone.h
-	@mkdir -p $(@D)
+	@$(MAKE_FOLDER)
 	@$(COMPILE) -O1 $(UNOPTIMISED) -g -w -fno-pie -fwrapv -fsanitize=address,fuzzer-no-link -include tests/host/fuzz/musl_zone.h \
 	  -iquote $(MUSL_TREE)/internal -c $(MUSL_TREE)/time/$*.c -o $@
 $(FUZZ_PARTS): FUZZ_LIBRARIES := -Wl,--gc-sections

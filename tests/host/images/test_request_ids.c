@@ -1,5 +1,7 @@
 /* How a server takes a process's ids off a request (abi/file_ids.h). */
 #include <idl/file.h>
+#include <idl/file_codec.h>
+#include <idl/names_codec.h>
 #include <string.h>
 #include <test/check.h>
 #include <vfs/serve.h>

@@ -12,7 +12,7 @@ NET_HOST_OBJECTS := $(NET_HOST_OWN) $(NET_HOST_LWIP) $(NET_HOST_REST)
 $(NET_HOST_OWN) $(NET_HOST_LWIP): private NET_HOST_OPTIONS = $(FUZZ_COVERAGE) $(filter-out $(WHOLE),$(LWIP_FLAGS))
 $(NET_HOST_LWIP): private NET_HOST_OPTIONS += -w -fno-sanitize=undefined $(LWIP_FLAGS_$(basename $(@F))) $(LWIP_REDIRECTS_$(basename $(@F)))
 $(NET_HOST_OBJECTS): $(NET_HOST)/%.o: %.c tests/host/net/rules.mk | $(IDL_STAMP) $(LWIP).stamp
-	@mkdir -p $(@D)
+	@$(MAKE_FOLDER)
 	@$(COMPILE) $(HOST_CFLAGS) $(UNOPTIMISED) -fno-strict-aliasing -Iabi/include -Itests/host/include $(NET_HOST_FLAGS) $(NET_HOST_OPTIONS) -c $< -o $@
 $(NET_HOST_OWN) $(NET_HOST_LWIP): $(LWIP_HEADERS)
 -include $(NET_HOST_OBJECTS:.o=.d)

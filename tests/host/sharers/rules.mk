@@ -7,7 +7,7 @@ SHARERS_OBJECTS := $(SHARERS_SOURCES:%.c=$(HOST_OUT)/sharers/obj/%.o)
 SHARERS_CFLAGS = $(filter-out -fsanitize=%,$(HOST_CFLAGS)) -fsanitize=thread -fno-strict-aliasing -ffunction-sections -fdata-sections
 
 $(SHARERS_OBJECTS): $(HOST_OUT)/sharers/obj/%.o: %.c tests/host/sharers/rules.mk | $(IDL_STAMP)
-	@mkdir -p $(@D)
+	@$(MAKE_FOLDER)
 	@$(COMPILE) $(SHARERS_CFLAGS) -DPHYSMAP_BASE=0x1000000000ull -Itests/host/sharers/include -Itests/host/include -Ikernel/include \
 	  -Ikernel -Iabi/include -Ilib/base/include -I$(GEN) -c $< -o $@
 -include $(SHARERS_OBJECTS:.o=.d)

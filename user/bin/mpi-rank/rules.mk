@@ -7,7 +7,7 @@ $(eval $(call BUNDLE_FILE,lib/mpi-alone.so,$(USER)/mpi-alone.so))
 
 PROGRAM_SRCS_mpi-rank := user/bin/mpi-rank/server/channel.c
 $(USER)/pmix/%.o: user/bin/mpi-rank/server/%.c $(wildcard user/bin/mpi-rank/server/*.h)
-	@mkdir -p $(@D)
+	@$(MAKE_FOLDER)
 	@$(COMPILE) --target=x86_64-linux-gnu -std=gnu11 -O2 -fPIE $(WARN) -c $< -o $@
 $(USER)/pmix/pmix-server: $(USER)/pmix/main.o $(USER)/pmix/channel.o
 	@$(CLANG) --target=x86_64-linux-gnu -fuse-ld=lld -pie -s \

@@ -1,3 +1,3 @@
-# What the servers of mapped files share. They compile it in.
+# What the servers of mapped files share.
 PAGER_SOURCES := $(wildcard user/lib/pager/*.c)
 PAGER_INCLUDE := -Iuser/lib/pager/include

@@ -2,6 +2,7 @@
  * An id is the length of a path in `walked`. */
 #include <base/mem.h>
 #include <idl/names.h>
+#include <idl/names_codec.h>
 #include <layout/reserved.h>
 #include <os/owners.h>
 

@@ -1,5 +1,6 @@
 /* Takes the ids of abi/file_ids.h off a request, so that its handler sees the plain op. */
 #include <idl/file.h>
+#include <idl/file_codec.h>
 #include <idl/inotify.h>
 #include <vfs/serve.h>
 

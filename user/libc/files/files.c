@@ -4,6 +4,7 @@
 #include <abi/mounts.h>
 #include <fcntl.h>
 #include <idl/directory.h>
+#include <idl/directory_codec.h>
 #include <idl/file.h>
 #include <idl/names.h>
 #include <idl/special.h>

@@ -8,9 +8,10 @@ $(eval $(call BEARSSL_RULES,$(USER)/fs/bearssl,$$(USER_CFLAGS) -Ilib/base/freest
 $(USER)/fs/libbearssl.a: $(call bearssl_objs,$(USER)/fs/bearssl)
 	@rm -f $@ && llvm-ar rcs $@ $^
 
-FS_SERVER := $(FS_CORE) $(VFS_SERVE) $(PAGER_SOURCES) \
+FS_SERVER := $(filter-out $(FILE_SERVER_SOURCES),$(FS_CORE)) \
   $(wildcard $(FS)/server/*.c $(FS)/server/*/*.c $(FS)/mappings/paging/*.c lib/seal/src/chacha*.c) $(addprefix lib/seal/src/,noise.c primitives.c cipher.c)
 FS_SERVER_FLAGS := $(FS_INCLUDE) $(PAGER_INCLUDE) -Ilib/seal/include -Ilib/wire/include -isystem $(BEARSSL)/inc -isystem $(BUILD)/sqlite
-$(eval $(call C_PROGRAM,bin/fsd,$(FS_SERVER),$(FS_SERVER_FLAGS),$(ARCHIVES)/sqlite3/libsqlite3.a $(USER)/fs/libbearssl.a))
+$(eval $(call C_PROGRAM,bin/fsd,$(FS_SERVER),$(FS_SERVER_FLAGS),\
+  $(FILE_SERVER_OBJECTS) $(ARCHIVES)/sqlite3/libsqlite3.a $(USER)/fs/libbearssl.a))
 $(FS_SERVER:%.c=$(USER)/programs/bin/fsd.dir/%.o): | $(BUILD)/sqlite/sqlite3.h $(THIRD)/xxhash/src.stamp $(THIRD)/bearssl/src.stamp
 $(call manifests,$(FS))

@@ -5,7 +5,7 @@ NFS_INCLUDE := -iquote $(NFS) $(VFS_INCLUDE) $(addprefix -isystem $(THIRD)/libnf
 $(eval $(call THIRD_PARTY_ARCHIVES,libnfs,$(NFS)/libnfs/archive.sh,libnfs,$(call patches_of,libnfs),libnfs.a))
 
 NFS_SOURCES := $(NFS_CLIENT) $(wildcard $(NFS)/server/*.c)
-$(eval $(call C_PROGRAM,bin/nfs-client,$(NFS_SOURCES) $(VFS_SOURCES) $(PAGER_SOURCES) $(MOUNTS_CLIENT_SOURCES),\
-  $(NFS_INCLUDE) $(PAGER_INCLUDE) $(MOUNTS_INCLUDE),$(ARCHIVES)/libnfs/libnfs.a))
+$(eval $(call C_PROGRAM,bin/nfs-client,$(NFS_SOURCES) $(MOUNTS_CLIENT_SOURCES),\
+  $(NFS_INCLUDE) $(PAGER_INCLUDE) $(MOUNTS_INCLUDE),$(FILE_SERVER_OBJECTS) $(ARCHIVES)/libnfs/libnfs.a))
 $(NFS_SOURCES:%.c=$(USER)/programs/bin/nfs-client.dir/%.o): | $(THIRD)/libnfs/src.stamp
 $(call manifests,$(NFS))

@@ -4,6 +4,7 @@
 #include <abi/roles.h>
 #include <fcntl.h>
 #include <idl/file.h>
+#include <idl/file_codec.h>
 #include <idl/names.h>
 #include <limits.h>
 #include <os/syscall.h>

@@ -4,6 +4,7 @@
 #include <abi/xattr.h>
 #include <fcntl.h>
 #include <idl/directory.h>
+#include <idl/directory_codec.h>
 #include <idl/file.h>
 #include <os/syscall.h>
 #include <shoal/runtime_files.h>

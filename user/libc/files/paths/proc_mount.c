@@ -4,6 +4,7 @@
 #include <base/try.h>
 #include <fcntl.h>
 #include <idl/directory.h>
+#include <idl/directory_codec.h>
 #include <idl/file.h>
 #include <os/service.h>
 #include <os/syscall.h>

@@ -48,7 +48,7 @@ const struct request_ids *request_ids_for_file(uint32_t needs, handle_t file, st
 err_t request_ids_call(handle_t server, const struct request_ids *ids, struct msg *m);
 
 /* Does what the stub of `op` does, with `ids` unless they are NULL. The last arguments initialize the op's `in`. What
- * `out` points to lasts until the thread's next call. */
+ * `out` points to lasts until the thread's next call. The caller includes the service's <idl/NAME_codec.h>. */
 #define SEND_REQUEST(op, server, ids, out, ...)                                                                        \
     ({                                                                                                                 \
         struct msg message;                                                                                            \

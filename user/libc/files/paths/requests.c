@@ -3,8 +3,11 @@
 #include <abi/directory.h>
 #include <abi/roles.h>
 #include <base/try.h>
+#include <idl/directory_codec.h>
 #include <idl/file.h>
+#include <idl/file_codec.h>
 #include <idl/names.h>
+#include <idl/names_codec.h>
 #include <os/syscall.h>
 #include <string.h>
 #include <sys/stat.h>

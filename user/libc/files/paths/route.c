@@ -18,6 +18,7 @@
 #include <base/try.h>
 #include <fcntl.h>
 #include <idl/directory.h>
+#include <idl/directory_codec.h>
 #include <limits.h>
 #include <os/syscall.h>
 #include <shoal/mounts.h>

@@ -2,6 +2,7 @@
 #include <base/levels.h>
 #include <fcntl.h>
 #include <idl/inotify.h>
+#include <idl/inotify_codec.h>
 #include <os/syscall.h>
 #include <shoal/format_level.h>
 #include <sys/inotify.h>
