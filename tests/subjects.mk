@@ -127,7 +127,7 @@ TESTS_BY_PATH += \
 # Tools of the host, and programs that serve tests and benchmarks.
 TESTS_BY_PATH += \
   tools/build/release.py=host,boot,pxe \
-  tools/build/%=test \
+  tools/build/%=test,tools \
   tools/cluster,tools/shoalcluster/%,tools/mkdisk.sh=test,boot \
   tools/debug.py,tools/shoal_gdb.py=boot \
   tools/nemesis,tools/shoalnemesis/%,tools/history.py,user/bin/load/%=host/history,faults \
@@ -155,7 +155,7 @@ TESTS_BY_PATH += \
   tests/sim/%=sim,tools \
   tests/guest/kernel/%=guest \
   tests/guest/test_process/%=host/process,guest,programs \
-  tests/conformance/%=host,posix,cpython-1 \
+  tests/conformance/%=host,tools,posix,cpython-1 \
   tests/upgrade/%=releases
 
 TESTS_units = $(filter-out pytest:%,$(HOST_TESTS)) pytest:tests/host/sharers/test_sharers.py

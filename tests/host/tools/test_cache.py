@@ -54,6 +54,7 @@ def compile_object(checkout: Path, value: int = 1, prefix: tuple[str, ...] = ())
     return (checkout / "a.o").read_bytes()
 
 
+@pytest.mark.gate
 def test_a_result_is_reused_until_an_input_changes(tmp_path: Path) -> None:
     assert build(tmp_path / "a") == build(tmp_path / "b") == 1
     assert build(tmp_path / "b", text="another compiler") == 2
@@ -76,6 +77,7 @@ def flip_a_bit(path: Path) -> None:
 @pytest.mark.parametrize("damage", [flip_a_bit, Path.unlink, lambda path: os.truncate(path, 0),
                                     lambda path: os.truncate(path, max(0, path.stat().st_size - 2))],
                          ids=["altered", "missing", "empty", "truncated"])
+@pytest.mark.gate
 def test_a_damaged_entry_is_replaced(tmp_path: Path, cache: Path, damage: Callable[[Path], None]) -> None:
     build(tmp_path / "a")
     expected = compile_object(tmp_path / "a")

@@ -211,7 +211,9 @@ def test_direct_has_power_cuts_and_no_other_harm(build, folder):
         disk.write_bytes(b"old")
         cluster.restart(1, blank_disk=True)
         assert cluster.exec(1, "echo back", limit=HANG_S).text == "back"
-        assert disk.stat().st_size == size and not any(disk.read_bytes())
+        with disk.open("rb") as image:
+            zeros = sum(len(block) for block in iter(lambda: image.read(1 << 20), b"") if block == bytes(len(block)))
+        assert disk.stat().st_size == size == zeros
         assert cluster.status()["links"] == [] and cluster.status()["disks"] == {"1": [], "2": []}
         cluster.pause(1)
     finally:

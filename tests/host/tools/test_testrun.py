@@ -37,6 +37,7 @@ def run(tmp_path, kind, *entries):
     return done.returncode, summary.stdout
 
 
+@pytest.mark.gate
 def test_sums_are_added(tmp_path):
     status, text = run(tmp_path, "host", script(tmp_path, "a", "echo '3 passed, 0 failed'"),
                        script(tmp_path, "b", "echo '[  PASSED  ] 4 test(s).' >&2"), script(tmp_path, "c", "echo run a; echo run b"))
@@ -51,11 +52,13 @@ def test_planted_failure_names_log_and_seed(tmp_path):
     assert text.endswith("2 passed, 1 failed\n")
 
 
+@pytest.mark.gate
 def test_failing_status_counts_without_a_sum(tmp_path):
     status, text = run(tmp_path, "host", script(tmp_path, "bad", "echo '2 passed, 0 failed'; exit 3"))
     assert status == 1 and "exit status 3" in text and text.endswith("2 passed, 1 failed\n")
 
 
+@pytest.mark.gate
 def test_failure_in_the_sum_counts_without_a_status(tmp_path):
     status, text = run(tmp_path, "host", script(tmp_path, "bad", "echo '2 passed, 1 failed'"))
     assert status == 1 and text.endswith("2 passed, 1 failed\n")
@@ -210,6 +213,7 @@ def test_going_over_the_budget_is_reported_and_fails_nothing(tmp_path):
     assert [line.split()[0] for line in lines if line.endswith("over budget")] == ["sim"]
 
 
+@pytest.mark.gate
 def test_a_failed_build_fails_the_run(tmp_path):
     assert call(tmp_path, "time", "build", "false").returncode == 1
     assert call(tmp_path, "summary", "build").stdout.endswith("0 passed, 1 failed\n")
@@ -224,6 +228,7 @@ def test_in_the_background_tests_have_their_signals(tmp_path):
     assert done.returncode == 1 and "killed by signal 2" in done.stdout, done
 
 
+@pytest.mark.gate
 def test_planted_pytest_failure(tmp_path):
     folder = tmp_path / "tests"
     folder.mkdir()
@@ -278,6 +283,7 @@ def test_kind_that_never_ran_is_a_failure(tmp_path):
     assert done.returncode == 1 and "FAILED test-guest" in done.stdout and done.stdout.endswith("0 passed, 1 failed\n")
 
 
+@pytest.mark.gate
 def test_guest_that_tells_no_sum_fails(tmp_path):
     log = tmp_path / "guest.log"
     log.write_text("booting\n")

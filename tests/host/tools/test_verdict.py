@@ -98,6 +98,7 @@ def test_a_case_that_passes_at_the_second_try_is_flaky(faults, capsys, fault):
     assert str(suites.compare("cpython", MODULES)) == summary
 
 
+@pytest.mark.gate
 def test_a_case_that_fails_twice_fails(faults, capsys):
     faults["Shoal"] = [("fail", 7)] * 2
     with pytest.raises(AssertionError, match="test_time.T.t7"):

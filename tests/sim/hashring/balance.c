@@ -70,11 +70,14 @@ static bool mapping_is_unchanged(void)
     return digest == 0x35cd0a13;
 }
 
-int main(void)
+/* An argument leaves out the layouts with more nodes than that. */
+int main(int argc, char **argv)
 {
     static const struct layout layouts[] = {{3, 1, 0},  {4, 1, 0},  {4, 2, 0},  {5, 3, 0},   {10, 4, 0},   {12, 1, 3},
                                             {10, 1, 4}, {16, 1, 4}, {30, 3, 5}, {100, 4, 0}, {1000, 3, 20}};
     unsigned count = sizeof layouts / sizeof *layouts, passed = mapping_is_unchanged();
+    while (argc > 1 && count && layouts[count - 1].nodes > strtoul(argv[1], NULL, 10))
+        count--;
     puts("nodes weights domains load error movement");
     for (unsigned i = 0; i < count; i++)
         passed += measure(layouts[i]);

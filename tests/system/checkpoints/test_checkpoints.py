@@ -83,6 +83,18 @@ def check_losses(sh):
 
 
 @pytest.mark.gate
+def test_a_lost_task_continues_exactly_unless_another_has_written_to_its_file(sh):
+    start_sharer(sh, "overtaken")
+    start_counter(sh, "exact", 3)
+    await_checkpoints(sh, "exact", 2)
+    moves = row(sh, "exact")["moves"]
+    with without(sh, 3):
+        await_moves(sh, "exact", moves + 1)
+        check_counter(sh, "exact")
+        sh("job wait overtaken", status=1)
+        assert "cannot go back" in sh("job why overtaken") and sh("cat /data/overtaken") == "1\nother\n"
+
+
 def test_tasks_of_a_lost_node_continue_or_say_why_not(sh):
     start_maker(sh)
     start_sharer(sh, "never")

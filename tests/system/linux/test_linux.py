@@ -52,14 +52,13 @@ def sh(cluster, command, status=0):
     return done.text
 
 
-@pytest.mark.gate
 @pytest.mark.parametrize("program", ["glibc-static", "musl-static"])
 def test_the_checks_pass_on_linux(programs, program):
     subprocess.run([programs / program], check=True, timeout=HANG_S)
 
 
-@pytest.mark.gate
-@pytest.mark.parametrize("program", ["glibc-static", "glibc-dynamic", "musl-static", "musl-dynamic"])
+@pytest.mark.parametrize("program", ["glibc-static", pytest.param("glibc-dynamic", marks=pytest.mark.gate),
+                                     pytest.param("musl-static", marks=pytest.mark.gate), "musl-dynamic"])
 def test_the_checks_pass_on_shoal(cluster, program):
     assert re.fullmatch(r"[1-9]\d+ tests, 0 failed\n", sh(cluster, program))
 
