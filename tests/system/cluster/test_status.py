@@ -28,7 +28,7 @@ def test_any_node_can_be_inspected(joined):
     assert "\n2." in output(joined, "top 2") and "\n1." not in output(joined, "top 2")
     assert {row["node"] for row in json.loads(output(joined, "ps -a --json"))} == {1, 2, 3}
     assert "no such node" in joined.exec(1, "status nowhere", limit=HANG_S).text
-    assert output(joined, "nodes --help").startswith("nodes [--json]")
+    assert output(joined, "nodes --help").startswith("nodes [--json | --all | --summary]\n")
     assert "9.9: no such node" in joined.exec(1, "kill 9.9", limit=HANG_S).text
     overview = output(joined, "help").splitlines()
     assert len(overview) < 24 and max(map(len, overview)) < 80 and "nodes raft" in overview[0]
