@@ -15,5 +15,7 @@ for argument; do
         esac
     done
 done
+# ccache cannot read an entry back if its namespace is longer than this.
+[ "${#CCACHE_NAMESPACE}" -le 255 ] || CCACHE_NAMESPACE=$(echo "$CCACHE_NAMESPACE" | sha256sum)
 # ccache fails when it cannot write to its folder, so after any failure or message the compiler runs by itself.
 messages=$(ccache "$@" 2>&1) && [ -z "$messages" ] || exec "$@"

@@ -62,3 +62,11 @@ def test_namesakes_in_other_components_keep_the_cache(tree):
     assert build(tree) == (11, False)
     (tree / "user/b/tree.h").rename(tree / "kernel/tree.h")
     assert build(tree) == (11, False)
+
+
+def test_a_component_with_many_namesakes_is_cached(tree):
+    for number in range(20):
+        write(tree / f"user/a/second/part{number}/private.h", "")
+    assert [build(tree), build(tree)] == [(11, True), (11, False)]
+    write(tree / "user/a/first/own.h", "#define OWN 3\n")
+    assert build(tree) == (13, True)
