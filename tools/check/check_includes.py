@@ -77,8 +77,6 @@ def component_of(path):
 
 def owner_of(name):
     first = name.split("/")[0]
-    if first == "idl" and name.endswith("_codec.h"):
-        return "wire"  # generated, pure: what lies in a message, for the kernel as well
     if name in COMPILER:
         return "compiler"
     if first == "idl" and name.endswith("_codec.h"):
