@@ -70,6 +70,12 @@ def test_a_source_selects_its_whole_subject(path: str, subject: str) -> None:
     assert whole(subject) <= set(selected("test-changed", f"CHANGED={path}"))
 
 
+@pytest.mark.parametrize("path", ["lib/hashring/src/hashring.c", "tests/sim/rules.mk"])
+def test_a_path_selects_the_long_runs_of_its_simulator(path: str) -> None:
+    assert (TOP / path).exists()
+    assert set(selected("test-long", "SUBJECT=simulators")) <= set(selected("test-changed", f"CHANGED={path}"))
+
+
 def test_a_row_selects_one_area_of_the_host_tests() -> None:
     entries = selected("test-changed", "CHANGED=user/share/help/21-slurm.txt")
     assert {entry.split("/")[2] for entry in entries if "/host/" in entry} == {"cli"}
