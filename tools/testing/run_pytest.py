@@ -75,8 +75,7 @@ class Recorder:
 def main() -> int:
     results, log, *arguments = sys.argv[1:]
     faulthandler.register(signal.SIGTERM, os.dup(sys.stderr.fileno()), chain=True)  # shows where a hung test waits
-    return pytest.main(["-q", "-p", "no:cacheprovider", "--import-mode=importlib", *arguments],
-                       [Recorder(Path(results).absolute(), log)])
+    return pytest.main(["-q", "-p", "no:cacheprovider", *arguments], [Recorder(Path(results).absolute(), log)])
 
 
 if __name__ == "__main__":

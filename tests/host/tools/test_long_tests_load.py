@@ -8,7 +8,7 @@ import pytest
 TOP = pathlib.Path(__file__).resolve().parents[3]
 
 
-@pytest.mark.parametrize("folder", ["tests/upgrade", "tests/conformance"])
+@pytest.mark.parametrize("folder", ["tests/system", "tests/upgrade", "tests/conformance"])
 def test_the_runner_collects(folder, tmp_path):
     done = subprocess.run([sys.executable, "tools/testing/run_pytest.py", tmp_path / "results", tmp_path / "log",
                            "--collect-only", folder], cwd=TOP, capture_output=True, text=True)

@@ -1,20 +1,15 @@
 """The dashboard in headless Chromium, and a web service that is run and watched from the host."""
 import os
-import shutil
 import tempfile
 
 import pytest
-from selenium import webdriver
-from selenium.webdriver.chrome.service import Service
 from selenium.webdriver.common.by import By
 
 from access_clients import HANG_S, TOP, Api, ok, run, runner, shell
+from chromium import start_chromium
 from clusters import booted
 
 MARKUP = "<img src=x><b>bold"
-CHROMIUM_FLAGS = ["headless", "disable-gpu", "disable-quic", "no-first-run", "disable-background-networking", "disable-sync",
-                  "disable-component-update", "disable-dev-shm-usage", "no-proxy-server",
-                  "host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1", "window-size=1280,1300"]
 
 
 class Page:
@@ -27,13 +22,8 @@ class Page:
         ok(run("certutil", "-d", f"sql:{store}", "-N", "--empty-password"))
         ok(run("certutil", "-d", f"sql:{store}", "-A", "-a", "-n", "shoal", "-t", "C,,",
                stdin=shell(cluster, "access certificate").encode()))
-        options = webdriver.ChromeOptions()
-        options.binary_location = shutil.which("chromium")
-        for flag in CHROMIUM_FLAGS + (["no-sandbox"] if os.geteuid() == 0 else []):
-            options.add_argument(f"--{flag}")
         self.cluster = cluster
-        self.browser = webdriver.Chrome(options=options, service=Service(shutil.which("chromedriver"),
-                                                                         env=dict(os.environ, HOME=self.home.name)))
+        self.browser = start_chromium(self.home.name)
 
     def open(self, node):
         self.browser.get(ok(runner(self.cluster, "url", "--login", node)).strip())

@@ -2,19 +2,15 @@
 import collections
 import http.server
 import json
-import os
-import shutil
 import threading
 from pathlib import Path
 
 import pytest
-from selenium import webdriver
-from selenium.webdriver.chrome.service import Service
 from selenium.webdriver.common.by import By
 from selenium.webdriver.support.wait import WebDriverWait
 
 from access_clients import HANG_S, TOP
-from test_dashboard import CHROMIUM_FLAGS
+from chromium import start_chromium
 
 GIB = 1 << 30
 NUMBERS = range(1, 1001)
@@ -61,14 +57,10 @@ class Handler(http.server.SimpleHTTPRequestHandler):
 
 
 @pytest.fixture
-def browser():
-    options = webdriver.ChromeOptions()
-    options.binary_location = shutil.which("chromium")
-    for flag in CHROMIUM_FLAGS + (["no-sandbox"] if os.geteuid() == 0 else []):
-        options.add_argument(f"--{flag}")
+def browser(tmp_path):
     with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler) as server:
         threading.Thread(target=server.serve_forever, daemon=True).start()
-        with webdriver.Chrome(options=options, service=Service(shutil.which("chromedriver"))) as opened:
+        with start_chromium(tmp_path) as opened:
             opened.get(f"http://127.0.0.1:{server.server_port}/#token=mock")
             yield opened
         server.shutdown()
