@@ -105,10 +105,10 @@ def test_a_drained_node_gives_the_address_up(shell, neighbour, holder):
 
 def test_a_node_gives_the_address_up_before_it_reboots(shell, neighbour, holder):
     other = holder % 3 + 1
-    shell(f"reboot {holder}", other)
-    neighbour.next_holder(shell.cluster, holder)
-    shell.until(lambda: "this node is shutting down" in shell(f"log --node {holder} --last", other), "its last lines")
-    shell.cluster.wait_shell(holder, HANG_S)
+    with shell.rebooting(holder):
+        shell(f"reboot {holder}", other)
+        neighbour.next_holder(shell.cluster, holder)
+        shell.until(lambda: "this node is shutting down" in shell(f"log --node {holder} --last", other), "its last lines")
     check_one_move(shell, neighbour, holder)
 
 

@@ -34,6 +34,16 @@ class Shell:
             return [t["state"] for t in tasks] == ["running"] * count and sorted(t["node"] for t in tasks)
         return self.until(nodes, f"{count} tasks of {job} run")
 
+    @contextlib.contextmanager
+    def rebooting(self, node):
+        """Waits, after the block, until the node has restarted itself and its new shell answers."""
+        def restarts():
+            return next(row["restarts"] for row in self.cluster.status()["nodes"] if row["node"] == node)
+        before = restarts()
+        yield
+        self.until(lambda: restarts() > before, f"node {node} reboots")
+        self.cluster.wait_shell(node, HANG_S)
+
     def all_ready(self):
         self.cluster.wait_quorum(NODES, HANG_S)
         self.until(lambda: [n["state"] for n in self.json("job nodes")] == ["ready"] * 3, "all nodes take tasks")

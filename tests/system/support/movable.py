@@ -71,11 +71,8 @@ def await_boot(sh, nodes):
 
 def reboot(sh, node, flags=""):
     """Cleanly."""
-    def restarts():
-        return next(row["restarts"] for row in sh.cluster.status()["nodes"] if row["node"] == node)
-    before = restarts()
-    sh(f"reboot {flags} {node}")
-    sh.until(lambda: restarts() > before, f"node {node} reboots")
+    with sh.rebooting(node):
+        sh(f"reboot {flags} {node}")
     await_boot(sh, [node])
 
 
