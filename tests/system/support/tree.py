@@ -7,14 +7,18 @@ import subprocess
 from shoalcluster import paths
 
 BUILD_LIMIT_S = 1200  # only detects hangs
-PARTS = {"archives", "boot", "gen", "kernel", "lto", "newlib", "ports", "root", "sqlite", "user"}  # where `make build` works
+PARTS = {"archives", "boot", "gcm", "gen", "kernel", "lto", "ports", "root", "user"}  # where `make build` works
 
 
 def left_out(folder, names):
-    """The other folders, and files that a `make` beside is just replacing: tests that run meanwhile write to them."""
+    """The other folders, and files that a `make` beside is just replacing: tests that run meanwhile write to them.
+
+    A folder with a stamp is always copied, since the stamp tells `make` that it is complete.
+    """
     top = os.path.samefile(folder, paths.build_folder())
+    parts = PARTS | {name.removesuffix(".stamp") for name in names if name.endswith(".stamp")}
     return {name for name in names
-            if name.endswith((".new", ".work")) or top and name not in PARTS and os.path.isdir(os.path.join(folder, name))}
+            if name.endswith((".new", ".work")) or top and name not in parts and os.path.isdir(os.path.join(folder, name))}
 
 
 def copy(place):
