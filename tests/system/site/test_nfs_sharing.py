@@ -72,8 +72,10 @@ def test_a_full_export_fails_each_writer(sh, alice):
 
 def test_removing_a_mount_keeps_earlier_writes_and_fails_later_ones(sh, files):
     sh(f"mount add gone {HOST}:/open")
-    text = sh("{ echo first; mount remove gone; while service | grep -q nfs-gone; do sleep 0.2; done; echo second; } |"
-              "tee -a /net/gone/appended >/net/gone/written", status=1)
+    # tee writes to /tmp/copied last. A look at the other two files could flush them.
+    text = sh("{ echo first; until [ -s /tmp/copied ]; do sleep 0.2; done; mount remove gone;"
+              "while service | grep -q nfs-gone; do sleep 0.2; done; echo second; } |"
+              "tee -a /net/gone/appended /tmp/copied >/net/gone/written", status=1)
     assert "rror" in text and (files / "appended").read_text() == (files / "written").read_text() == "first\n"
 
 
