@@ -7,6 +7,7 @@ import os
 import pathlib
 import struct
 import subprocess
+import sys
 import tempfile
 
 import pytest
@@ -86,8 +87,12 @@ def test_without_any_clock_it_says_so():
 
 
 @pytest.mark.parametrize("memory", [64, 3500])
-def test_memory_sizes(memory):
-    assert f"{memory - 1} MiB of memory" in boot_well(memory=memory)
+def test_memory_sizes(memory, tmp_path):
+    """Boots the shipped bundle with one test program. The other test programs would fill a small node."""
+    image = tmp_path / "shoal.img"
+    subprocess.run([sys.executable, "tools/build/mkimage.py", "-o", image, "--base", BUILD / "shoal.img",
+                    "--file", f"test/test_basic={BUILD}/root/test/test_basic"], check=True)
+    assert f"{memory - 1} MiB of memory" in boot_well(memory=memory, image=image)
 
 
 def test_old_machine_and_old_processor():
