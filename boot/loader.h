@@ -41,6 +41,7 @@ void *executable_copy(const void *code, UINT64 bytes);
 /* Says on every console what is wrong, where, and what to do; waits for a key, then restarts the machine. */
 __attribute__((noreturn)) void stop(const char *what, const char *where, const char *remedy);
 __attribute__((noreturn)) void stop_status(const char *what, const char *where, EFI_STATUS status, const char *remedy);
+__attribute__((noreturn)) void stop_without_memory(UINT64 bytes);
 void say(const char *text);
 /* Whether a stop also restarts the machine after a while. A network fault may pass with nobody at the console. */
 void stop_restarts_unattended(bool restarts);

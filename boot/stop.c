@@ -1,6 +1,8 @@
 /* The end of a boot that cannot go on. ConOut reaches screen and serial line alike. */
 #include "loader.h"
 
+#include <base/format.h>
+
 #define RESTART_S   30
 #define TICKS_PER_S 10000000ull
 
@@ -44,4 +46,11 @@ void stop_status(const char *what, const char *where, EFI_STATUS status, const c
 {
     Print(L"\nfirmware says: %r", status);
     stop(what, where, remedy);
+}
+
+void stop_without_memory(UINT64 bytes)
+{
+    char what[80];
+    base_format(what, sizeof what, "not enough memory below 4 GiB for %u KiB in one piece", (unsigned)(bytes >> 10));
+    stop(what, "the firmware's memory map", "give the machine more memory");
 }

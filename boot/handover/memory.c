@@ -16,8 +16,7 @@ void *pages_below_4g(UINT64 bytes, EFI_MEMORY_TYPE type)
 {
     void *memory = try_pages_below_4g(bytes, type);
     if (!memory)
-        stop("not enough memory below 4 GiB", "the firmware's memory map",
-             "give the machine more memory: 64 MiB are enough");
+        stop_without_memory(bytes);
     return memory;
 }
 

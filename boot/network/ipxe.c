@@ -9,6 +9,7 @@ static EFI_GUID download_guid = {0x3eaeaebd, 0xdecf, 0x493b, {0x9b, 0xd1, 0xcd, 
 struct download {
     struct blob *blob;
     UINT64 capacity;
+    UINT64 refused_bytes; /* the size of an allocation that has failed */
     EFI_STATUS status;
     bool done, progressed;
 };
@@ -38,8 +39,10 @@ static EFI_STATUS EFIAPI take_data(struct download *d, void *data, UINTN bytes, 
     if (end >= d->capacity) {
         UINT64 capacity = end < 2 * d->capacity ? 2 * d->capacity : end + 1;
         UINT8 *larger = try_pages_below_4g(capacity, EfiLoaderData);
-        if (!larger)
+        if (!larger) {
+            d->refused_bytes = capacity;
             return EFI_OUT_OF_RESOURCES;
+        }
         CopyMem(larger, d->blob->base, d->blob->bytes);
         pages_free(d->blob->base, d->capacity);
         d->blob->base = larger;
@@ -81,6 +84,8 @@ EFI_STATUS ipxe_get(struct source *source, const char *url, struct blob *blob_ou
         await(source->ipxe, file, &d);
         status = d.status;
     }
+    if (d.refused_bytes)
+        stop_without_memory(d.refused_bytes);
     if (EFI_ERROR(status))
         pages_free(blob_out->base, d.capacity);
     else

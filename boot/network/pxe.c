@@ -4,7 +4,6 @@
 
 #define BLOCK_BYTES             1468ull
 #define UNKNOWN_ROOM_FIRST      (4ull << 20)
-#define UNKNOWN_ROOM_LAST       (256ull << 20)
 #define DHCP_SIADDR             20
 #define DHCP_FILE               108
 #define DHCP_FILE_BYTES         128
@@ -157,10 +156,8 @@ bool pxe_load(struct source *source, const char *name, struct blob *blob_out)
 
     EFI_STATUS status = transfer(source, EFI_PXE_BASE_CODE_TFTP_GET_FILE_SIZE, path, NULL, &size);
     UINT64 room = !EFI_ERROR(status) && size ? size + 1 : UNKNOWN_ROOM_FIRST;
-    for (; room <= UNKNOWN_ROOM_LAST; room *= 2) {
-        blob_out->base = try_pages_below_4g(room, EfiLoaderData);
-        if (!blob_out->base)
-            break;
+    for (status = EFI_BAD_BUFFER_SIZE; room <= FILE_BYTES_MAX; room *= 2) {
+        blob_out->base = pages_below_4g(room, EfiLoaderData);
         blob_out->bytes = room;
         status = transfer(source, EFI_PXE_BASE_CODE_TFTP_READ_FILE, path, blob_out->base, &blob_out->bytes);
         if (status == EFI_SUCCESS) {

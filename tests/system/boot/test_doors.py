@@ -29,7 +29,7 @@ def test_kernel_draws_on_the_screen(node, logs):
 def test_a_bundle_with_thousands_of_parts_boots(node, logs):
     added = [mkimage.Part(f"many/{n}", mkimage.KIND_FILE, 0o444, b"%d\n" % n) for n in range(3000)]
     bundle = mkimage.build(added + machine.bundle_parts())
-    cluster = node(boot="pxe", build=machine.build_with(logs / "build", bundle=bundle))
+    cluster = node(boot="pxe", mem=256, build=machine.build_with(logs / "build", bundle=bundle))  # each part takes a page
     cluster.wait_shell(1, HANG_S)
     assert cluster.exec(1, "ls /many | wc -l; cat /many/0 /many/2999", limit=HANG_S).text.split() == ["3000", "0", "2999"]
 
@@ -80,6 +80,11 @@ def test_loader_stops_over_pxe(node, logs, media, words):
         media = {"bundle": machine.flipped(kernel.offset + 100)}
     cluster = node(boot="pxe", tftp=machine.build_with(logs / "tftp", **media))
     all_words(cluster, "Shoal cannot start: .*" + words, "where: ", "to do: ")
+
+
+def test_loader_names_a_lack_of_memory_over_pxe(node, logs):
+    cluster = node(boot="pxe", mem=128, tftp=machine.build_with(logs / "tftp", bundle=bytes(128 << 20)))
+    all_words(cluster, "Shoal cannot start: not enough memory below 4 GiB for 131072 KiB", "to do: give the machine more memory")
 
 
 # ---- the key in the firmware ----
