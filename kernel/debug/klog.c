@@ -1,5 +1,6 @@
 /* The kernel log: a ring of text. Its own short lock, since it must work in interrupts and without the kernel lock.
  * Each line ends with its severity (abi/log_severity.h). */
+#include <base/format.h>
 #include <kernel/arch.h>
 #include <kernel/console.h>
 #include <kernel/debug.h>
@@ -41,7 +42,7 @@ void klog_at(enum log_severity severity, const char *format, ...)
     size_t used = kformat(line, LINE_MAX, "[%5lu.%06lu] ", us / 1000000, us % 1000000);
     va_list args;
     va_start(args, format);
-    used += kvformat(line + used, LINE_MAX - 1 - used, format, args);
+    used += (size_t)base_vformat(line + used, LINE_MAX - 1 - used, format, args);
     va_end(args);
     const size_t length = used < LINE_MAX - 2 ? used : LINE_MAX - 2;
     for (size_t i = 0; i < length; i++) /* a name in the text cannot move the cursor, end the line or set a severity */

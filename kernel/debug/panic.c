@@ -1,5 +1,6 @@
 /* The end of a node, told well: cause, registers, backtrace with names, last trace events; the text is kept in memory
  * that survives a restart, for the next boot to print. */
+#include <base/format.h>
 #include <base/mem.h>
 #include <kernel/arch.h>
 #include <kernel/console.h>
@@ -31,7 +32,7 @@ static void __attribute__((format(printf, 1, 2))) say(const char *format, ...)
     char line[512];
     va_list args;
     va_start(args, format);
-    size_t n = kvformat(line, sizeof line, format, args);
+    size_t n = (size_t)base_vformat(line, sizeof line, format, args);
     va_end(args);
     if (n >= sizeof line)
         n = sizeof line - 1;
@@ -119,7 +120,7 @@ static _Noreturn void tell(const struct trap_frame *frame, uint64_t bp, const ch
 {
     char cause[256];
     bool first = enter();
-    kvformat(cause, sizeof cause, format, args);
+    base_vformat(cause, sizeof cause, format, args);
     say("\n*** panic on cpu %u: %s\n", cpu_this()->index, cause);
     if (!first)
         finish();

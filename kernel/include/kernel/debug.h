@@ -41,7 +41,6 @@ size_t klog_read(uint64_t position, char *buffer, size_t length, uint64_t *next_
 
 /* snprintf of the kernel, the same formats as klog. Always ends the text with 0; returns what it would have written. */
 size_t kformat(char *buffer, size_t length, const char *format, ...) __attribute__((format(printf, 3, 4)));
-size_t kvformat(char *buffer, size_t length, const char *format, va_list args);
 
 /* Name of the kernel function that contains `address` and the offset in it; "?" if unknown. */
 const char *symbol_name(uint64_t address, uint64_t *offset_out);
