@@ -3,6 +3,7 @@
 #include "clock.h"
 
 #include <abi/guest.h>
+#include <base/compare.h>
 #include <kernel/arch.h>
 #include <kernel/bundle.h>
 #include <kernel/debug.h>
@@ -18,7 +19,7 @@
 #define SECOND_NS  1000000000ull
 #define SPAN_NS    10000000ull /* between readings of the HPET while somebody asks for the time */
 #define READ_TRIES 4u
-#define NARROW_US  20u /* a good reading takes less */
+#define NARROW_US  20u /* a reading that takes less is good on any machine */
 
 static struct calibration measured;
 static uint64_t ns_per_tick; /* as measured */
@@ -31,6 +32,7 @@ static struct pace pace;
 static struct {
     uint64_t count, ns, ns_per_count; /* where it began to be the clock */
 } hpet;
+static uint64_t quickest_ticks = UINT32_MAX; /* of all readings */
 
 /* ---- the course ---- */
 
@@ -70,10 +72,11 @@ static void course_change(uint64_t tsc, uint64_t ns)
 
 /* ---- the HPET as clock ---- */
 
-/* Its time, and the TSC just after it was read. An emulated processor can stand still between the two. */
+/* Its time, and the TSC just after it was read. An emulated processor can stand still between the two, so a slow
+ * reading is repeated. Under a nested hypervisor every reading is slow, and repeating them all would fill the CPU. */
 static uint64_t hpet_now(uint64_t *tsc_out)
 {
-    uint64_t narrow = measured.tsc_hz / 1000000 * NARROW_US, best = UINT64_MAX, count = 0;
+    uint64_t narrow = larger(measured.tsc_hz / 1000000 * NARROW_US, 2 * quickest_ticks), best = UINT64_MAX, count = 0;
     for (uint32_t i = 0; i < READ_TRIES && best > narrow; i++) {
         uint64_t before = rdtsc(), read = hpet_read(), after = rdtsc();
         if (after - before >= best)
@@ -82,6 +85,7 @@ static uint64_t hpet_now(uint64_t *tsc_out)
         count = read;
         *tsc_out = after;
     }
+    quickest_ticks = smaller(quickest_ticks, best);
     return hpet.ns + (uint64_t)course_scale((int64_t)(count - hpet.count), hpet.ns_per_count);
 }
 
