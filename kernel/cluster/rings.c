@@ -9,14 +9,31 @@
 #define RECEIVE_AT_ONCE 64u
 #define CARRIER_SAID_NS 60000000000ull
 
+/* The network's state as the thread last read it: the bytes before the rings. Written under the kernel lock. */
+#define STATE_BYTES offsetof(struct peer_shared, out)
+static struct peer_shared noted;
+
+static bool attached(const struct channel *c)
+{
+    return c->memory && !c->memory->object.dead && !c->from_server->object.dead && c->from_server->object.handles;
+}
+
+/* A round costs far more than a signal and runs before every program, so net/peer gets one only for news. The signal
+ * may have used up the ring's request for a wake-up, which ring_consumer_may_sleep renews. */
 static void signalled(struct notification *n, uint64_t bits)
 {
-    cluster_wake();
+    struct channel *c = &cluster.peer;
+    uint32_t length;
+    bool idle =
+        n == c->from_server && attached(c) && ring_consumer_may_sleep(&c->in) && ring_peek(&c->in, &length) == E_AGAIN;
+    if (!idle || memcmp(&noted, memory_page_address(c->memory, 0), STATE_BYTES) != 0)
+        cluster_wake();
 }
+
 static void left(struct notification *n)
 {
     cluster_wake();
-} /* its server ended: see gone() */
+} /* its server ended: see attached() */
 
 static const struct notification_handler wake_handler = {.signal = signalled, .unused = left};
 
@@ -89,11 +106,6 @@ err_t cluster_attach_log(struct memory *m, struct notification *to, struct notif
 
 /* ---- taking over, and losing ---- */
 
-static bool gone(const struct channel *c)
-{
-    return c->memory && (c->memory->object.dead || c->from_server->object.dead || c->from_server->object.handles == 0);
-}
-
 static bool take_over(struct channel *present, struct channel *waiting)
 {
     if (!waiting->memory)
@@ -104,20 +116,20 @@ static bool take_over(struct channel *present, struct channel *waiting)
     return true;
 }
 
-static void tell_log(bool attached)
+static void tell_log(bool there)
 {
     if (!cluster.node)
         return;
     node_log_detach(cluster.node);
-    if (attached)
+    if (there)
         node_log_attach(cluster.node, (enum log_state)cluster.inbox.log_state);
 }
 
 void cluster_rings_take(void)
 {
     uint64_t flags = cluster_enter();
-    bool peer_gone = gone(&cluster.peer), log_gone = gone(&cluster.log);
-    if (peer_gone)
+    bool log_gone = cluster.log.memory && !attached(&cluster.log);
+    if (!attached(&cluster.peer))
         let_go(&cluster.peer);
     if (log_gone)
         let_go(&cluster.log);
@@ -138,19 +150,14 @@ void cluster_rings_introduce(void)
 
 static void note_network(void)
 {
-    uint32_t state = 0, ipv4 = 0;
-    bool no_carrier = false;
     uint64_t flags = cluster_enter();
-    bool attached = cluster.peer.memory && !gone(&cluster.peer);
-    if (attached) {
-        const volatile struct peer_shared *s = shared_address(cluster.peer.memory);
-        state = s->state;
-        ipv4 = s->ipv4;
-        no_carrier = s->no_carrier != 0;
-    }
+    bool there = attached(&cluster.peer);
+    memset(&noted, 0, STATE_BYTES);
+    if (there)
+        memcpy(&noted, shared_address(cluster.peer.memory), STATE_BYTES);
     cluster_leave(flags);
     if (cluster.node)
-        node_network(cluster.node, attached, state, no_carrier, ipv4);
+        node_network(cluster.node, there, noted.state, noted.no_carrier != 0, noted.ipv4);
 }
 
 struct datagram {
@@ -184,8 +191,7 @@ static err_t take_datagram(struct datagram *d)
 {
     uint32_t length;
     uint64_t flags = cluster_enter();
-    bool there = cluster.peer.memory && !gone(&cluster.peer);
-    err_t err = there ? ring_take(&cluster.peer.in, d, sizeof(*d), &length) : E_AGAIN;
+    err_t err = attached(&cluster.peer) ? ring_take(&cluster.peer.in, d, sizeof(*d), &length) : E_AGAIN;
     if (err == E_TOO_LONG && ring_peek(&cluster.peer.in, &length) == E_OK)
         ring_drop(&cluster.peer.in, length);
     if (err == E_OK && ring_must_wake_producer(&cluster.peer.in))
@@ -220,8 +226,8 @@ static err_t put_datagram(struct link_address to, const uint8_t *frame, size_t b
 {
     struct peer_record record = {to.ipv4, to.port, (uint16_t)bytes};
     uint64_t flags = cluster_enter();
-    bool there = cluster.peer.memory && !gone(&cluster.peer);
-    err_t err = there ? ring_put(&cluster.peer.out, &record, sizeof(record), frame, (uint32_t)bytes) : E_GONE;
+    err_t err =
+        attached(&cluster.peer) ? ring_put(&cluster.peer.out, &record, sizeof(record), frame, (uint32_t)bytes) : E_GONE;
     if (err == E_OK && ring_must_wake_consumer(&cluster.peer.out))
         notification_signal(cluster.peer.to_server, PEER_BIT_DATA);
     cluster_leave(flags);
@@ -246,8 +252,8 @@ void cluster_rings_send(void)
 bool cluster_log_put(void *context, const struct log_message *request, const void *data)
 {
     uint64_t flags = cluster_enter();
-    bool there = cluster.log.memory && !gone(&cluster.log);
-    err_t err = there ? ring_put(&cluster.log.out, request, sizeof(*request), data, request->bytes) : E_GONE;
+    err_t err =
+        attached(&cluster.log) ? ring_put(&cluster.log.out, request, sizeof(*request), data, request->bytes) : E_GONE;
     if (err == E_OK && ring_must_wake_consumer(&cluster.log.out))
         notification_signal(cluster.log.to_server, LOG_BIT_DATA);
     cluster_leave(flags);
@@ -261,8 +267,8 @@ static err_t take_answer(struct log_message *m)
 {
     uint32_t length;
     uint64_t flags = cluster_enter();
-    bool there = cluster.log.memory && !gone(&cluster.log);
-    err_t err = there ? ring_take(&cluster.log.in, cluster.log_bytes, LOG_ANSWER_MAX, &length) : E_AGAIN;
+    err_t err =
+        attached(&cluster.log) ? ring_take(&cluster.log.in, cluster.log_bytes, LOG_ANSWER_MAX, &length) : E_AGAIN;
     if (err == E_OK && ring_must_wake_producer(&cluster.log.in))
         notification_signal(cluster.log.to_server, LOG_BIT_DATA);
     cluster_leave(flags);
@@ -308,8 +314,7 @@ void cluster_rings_receive(void)
 
 bool cluster_rings_quiet(void)
 {
-    bool peer =
-        !cluster.peer.memory || !cluster.node || gone(&cluster.peer) || ring_consumer_may_sleep(&cluster.peer.in);
-    bool log = !cluster.log.memory || !cluster.node || gone(&cluster.log) || ring_consumer_may_sleep(&cluster.log.in);
+    bool peer = !cluster.node || !attached(&cluster.peer) || ring_consumer_may_sleep(&cluster.peer.in);
+    bool log = !cluster.node || !attached(&cluster.log) || ring_consumer_may_sleep(&cluster.log.in);
     return peer && log && !cluster.inbox.peer_new.memory && !cluster.inbox.log_new.memory;
 }
