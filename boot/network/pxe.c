@@ -155,6 +155,8 @@ bool pxe_load(struct source *source, const char *name, struct blob *blob_out)
     CopyMem(path + folder, (void *)name, strlena((const CHAR8 *)name) + 1);
 
     EFI_STATUS status = transfer(source, EFI_PXE_BASE_CODE_TFTP_GET_FILE_SIZE, path, NULL, &size);
+    if (size > FILE_BYTES_MAX)
+        size = FILE_BYTES_MAX; /* too large either way, and the sum below cannot wrap */
     UINT64 room = !EFI_ERROR(status) && size ? size + 1 : UNKNOWN_ROOM_FIRST;
     for (status = EFI_BAD_BUFFER_SIZE; room <= FILE_BYTES_MAX; room *= 2) {
         blob_out->base = pages_below_4g(room, EfiLoaderData);
