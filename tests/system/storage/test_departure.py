@@ -24,8 +24,16 @@ def number_of(cluster, machine):
     return next(node["node"] for node in json.loads(shell(cluster, "nodes --json", machine)) if node["self"])
 
 
+def keep_from_voting(cluster, machine):
+    """The fourth and fifth machine become voters after 20 s. With their votes lost, the third could not be drained."""
+    number = number_of(cluster, machine)
+    cluster.wait_until(lambda: cluster.exec(1, f"nodes demote {number}", limit=HANG_S).status == 0, "it is demoted", HANG_S)
+
+
 def test_a_drained_and_a_removed_node_can_be_switched_off_at_once(start):
     cluster, digest = with_files(start, 5)
+    keep_from_voting(cluster, 4)
+    keep_from_voting(cluster, 5)
     cluster.wait_until(lambda: [store["state"] for store in status(cluster)["stores"]] == ["up"] * 5, "five stores", HANG_S)
     assert "copying its part of /data" in shell(cluster, f"nodes drain --wait {number_of(cluster, 4)}")
     shell(cluster, f"nodes remove {number_of(cluster, 5)}")
