@@ -59,7 +59,10 @@ def test_upgrade_takes_the_clients_in_batches_and_the_others_singly(cluster):
     shell(cluster, "run --job -n 6 --per-node 1 --restart always --name agent sleep 9999")
     cluster.wait_until(lambda: listed(cluster, "job show agent")["running"] == len(NUMBERS), "the service runs", HANG_S)
     output = shell(cluster, "upgrade --batch 4 65-1000")
-    assert re.findall(r"nodes? (\S+): rebooting", output) == ["257", "999-1000", "65", "256"]
+    assert re.findall(r"nodes? (\S+): draining", output) == ["257", "999-1000", "65", "256"], output
+    # An idle node waits only 5 s for the tasks on the rest of its batch.
+    batches = (["999-1000"], ["999", "1000"], ["1000", "999"])
+    assert re.findall(r"nodes? (\S+): rebooting", output) in [["257", *batch, "65", "256"] for batch in batches], output
     assert [row["restarts"] for row in cluster.status()["nodes"]] == [0, 1, 1, 1, 1, 1]
     assert "drained" not in shell(cluster, "nodes") and shell(cluster, "cat /data/file", 5) == "kept\n"
 
