@@ -1,6 +1,7 @@
 /* Operations on names whose server stops halfway, or whose messages arrive late. */
 #include "files/names/birth.h"
 #include "sim.h"
+#include "snapshots/transfer.h"
 
 #define ROUNDS 40u
 
@@ -104,6 +105,19 @@ static void deliver_first_write_late(void)
     expect_file(on(3), current.text, pattern(2, 100));
 }
 
+/* A restore lists only the names in a directory, and then goes on by their ids. */
+static void list_entry_alone(void)
+{
+    struct inode inode;
+    struct comparison c = {.inode = ROOT_INODE, .rows_bytes_max = 1u << 20, .only_added = true};
+    const uint64_t id = leave_entry_alone(1001);
+    OK(export_entries(on(2), &c));
+    array_free(&c.rows);
+    OK(inode_read(on(3), id, &inode));
+    value_drop(inode.value);
+    OK(path_remove(on(2), current.text, false));
+}
+
 void scenario_births(void)
 {
     struct file_attributes attributes;
@@ -111,6 +125,7 @@ void scenario_births(void)
     start_cluster(3, 16 << 20, false);
     delete_under_a_slow_reader();
     deliver_first_write_late();
+    list_entry_alone();
     for (uint32_t i = 0; i < ROUNDS; i++) { /* each birth ends in a lookup, in the next birth, or in a split */
         leave_entry_alone(i);
         if (!below(3))

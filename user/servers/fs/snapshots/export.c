@@ -104,6 +104,9 @@ static err_t add_entry(struct view *view, struct comparison *c, struct inode *be
         if (!c->has_unreadable)
             return err;
         e.kind = 0;
+    } else if (!c->snapshot && birth_inode(shard) == entry->inode) {
+        /* The caller goes on by the id, and from that alone no server can complete a birth. */
+        TRY(birth_get(view, shard, entry->inode, &inode));
     }
     if (e.flags || c->has_unreadable) {
         array_add(&c->rows, SLICE_OF(e));
