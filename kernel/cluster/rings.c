@@ -18,14 +18,15 @@ static bool attached(const struct channel *c)
     return c->memory && !c->memory->object.dead && !c->from_server->object.dead && c->from_server->object.handles;
 }
 
-/* A round costs far more than a signal and runs before every program, so net/peer gets one only for news. The signal
- * may have used up the ring's request for a wake-up, which ring_consumer_may_sleep renews. */
+/* A round costs far more than a signal and outranks every program, so net/peer gets one only for news. The signal
+ * may have used up the ring's request for a wake-up, which ring_consumer_may_sleep renews. Until the node is open,
+ * every signal counts, because `noted` can be newer than what cluster_try_open has seen. */
 static void signalled(struct notification *n, uint64_t bits)
 {
     struct channel *c = &cluster.peer;
     uint32_t length;
-    bool idle =
-        n == c->from_server && attached(c) && ring_consumer_may_sleep(&c->in) && ring_peek(&c->in, &length) == E_AGAIN;
+    bool idle = cluster.node && n == c->from_server && attached(c) && ring_consumer_may_sleep(&c->in) &&
+                ring_peek(&c->in, &length) == E_AGAIN;
     if (!idle || memcmp(&noted, memory_page_address(c->memory, 0), STATE_BYTES) != 0)
         cluster_wake();
 }
