@@ -222,7 +222,8 @@ bool bitmap_load(struct store *s)
         s->has_bad_bitmap = false;
         return false;
     }
-    v2->free_blocks = v2->cursors[HIGHEST_END] = v2->cursors[HIGHEST_RUN_END] = v2->blocks;
+    v2->free_blocks = v2->blocks;
+    v2->cursors[HIGHEST_END] = v2->cursors[HIGHEST_RUN_END] = v2->cursors[HIGHEST_HALF_END] = v2->blocks;
     for (uint64_t page = 0; page < b->page_count; page++) {
         const struct page_summary *summary = &b->summary[page];
         v2->free_blocks -= summary->used;

@@ -8,7 +8,8 @@
  * 2. A released run stays in use until blocks_free_released, which the next checkpoint calls.
  * 3. Data of more than half a transfer takes an aligned run if one is free. All other data takes any free blocks, so
  *    fragmentation makes no space unusable. The pages of a run are released one by one, which leaves holes. So pages
- *    take a run only while few blocks are free between that run and their end of the disk.
+ *    take a run only while few blocks are free between that run and their end of the disk. Otherwise they take half
+ *    a run on the same condition, since most other holes are single blocks and cost a transfer each.
  * 4. A block that cannot be written, or does not read back, stays in use, and its data goes elsewhere. A released
  *    run that is known to be unreadable also stays in use.
  * 5. The caller has made sure that there is space (records.c). If blocks or attempts still run out, the store fails. */
@@ -20,6 +21,8 @@
 #define UNREADABLE_MAX  1024u
 #define HOLES_SHARE     4u                        /* of the free blocks, at each end of the disk */
 #define COUNTED_MAX     (8192ull * BITS_PER_PAGE) /* to count the holes among more blocks costs more than a run saves */
+#define HALF_RUN        (TRANSFER_BLOCKS / 2)
+#define SEARCHED_MAX    BITS_PER_PAGE /* blocks at each end, for half a run */
 #define UNREADABLE_FILL 0xdb
 
 static uint8_t *byte_of(struct format2 *v2, uint64_t block)
@@ -61,8 +64,8 @@ void bitmap_reset(struct format2 *v2)
 {
     bitmap_clear(v2->bitmap);
     v2->free_blocks = v2->blocks;
-    v2->cursors[LOWEST_BLOCK] = v2->cursors[LOWEST_RUN] = 0;
-    v2->cursors[HIGHEST_END] = v2->cursors[HIGHEST_RUN_END] = v2->blocks;
+    v2->cursors[LOWEST_BLOCK] = v2->cursors[LOWEST_RUN] = v2->cursors[LOWEST_HALF] = 0;
+    v2->cursors[HIGHEST_END] = v2->cursors[HIGHEST_RUN_END] = v2->cursors[HIGHEST_HALF_END] = v2->blocks;
     blocks_claim(v2, (struct run){0, SUPERBLOCKS});
     blocks_claim(v2, (struct run){v2->super.third_superblock, 1});
     for (uint32_t copy = 0; copy < COPIES; copy++)
@@ -97,6 +100,8 @@ void cursors_include(struct format2 *v2, struct run run)
     v2->cursors[HIGHEST_END] = larger(v2->cursors[HIGHEST_END], run.first + run.count);
     v2->cursors[HIGHEST_RUN_END] =
         larger(v2->cursors[HIGHEST_RUN_END], smaller(run.first + run.count + TRANSFER_BLOCKS - 1, v2->blocks));
+    v2->cursors[LOWEST_HALF] = 0;
+    v2->cursors[HIGHEST_HALF_END] = v2->blocks;
     v2->lent.lacks_slots = false;
 }
 
@@ -248,12 +253,45 @@ static uint64_t choose_run(struct format2 *v2, enum placing placing)
     return is_far && has_few_holes(v2, run + TRANSFER_BLOCKS, highest_free_block(v2) + 1) ? run : 0;
 }
 
+static bool half_run_is_free(struct format2 *v2, uint64_t first)
+{
+    ASSERT(first % HALF_RUN == 0);
+    return !is_avoided(v2, first) && !*byte_of(v2, first);
+}
+
+/* 0: there is none that rule 3 allows. */
+static uint64_t low_half_run(struct format2 *v2)
+{
+    const uint64_t low = lowest_free_block(v2), end = smaller(low + SEARCHED_MAX, v2->blocks);
+    uint64_t *at = &v2->cursors[LOWEST_HALF];
+    for (*at = larger(*at, low - low % HALF_RUN); *at + HALF_RUN <= end && !v2->store->failed; *at += HALF_RUN) {
+        if (half_run_is_free(v2, *at))
+            return has_few_holes(v2, low, *at) ? *at : 0;
+    }
+    return 0;
+}
+
+static uint64_t high_half_run(struct format2 *v2)
+{
+    const uint64_t high = highest_free_block(v2) + 1, first = high - smaller(high, SEARCHED_MAX);
+    uint64_t *end = &v2->cursors[HIGHEST_HALF_END];
+    for (*end = smaller(*end, high) / HALF_RUN * HALF_RUN; *end > first && !v2->store->failed; *end -= HALF_RUN) {
+        if (half_run_is_free(v2, *end - HALF_RUN))
+            return has_few_holes(v2, *end, high) ? *end - HALF_RUN : 0;
+    }
+    return 0;
+}
+
 /* Where an extent begins. */
 static uint64_t choose_block(struct format2 *v2, uint64_t wanted, enum placing placing)
 {
     uint64_t run = 0;
-    if (wanted > TRANSFER_BLOCKS / 2)
+    if (wanted > HALF_RUN)
         run = choose_run(v2, placing);
+    if (!run && wanted > HALF_RUN / 2 && placing == PLACE_LOW_RUN)
+        run = low_half_run(v2);
+    if (!run && wanted > HALF_RUN / 2 && placing == PLACE_HIGH_RUN)
+        run = high_half_run(v2);
     if (run)
         return run;
     if (placing == PLACE_HIGH || placing == PLACE_HIGH_RUN)

@@ -106,8 +106,8 @@ struct flaw {
 };
 
 /* Nothing is free below the first cursor, no aligned run of TRANSFER_BLOCKS below the second, nothing from the third
- * on, and no aligned run from the fourth on. */
-enum { LOWEST_BLOCK, LOWEST_RUN, HIGHEST_END, HIGHEST_RUN_END, CURSORS };
+ * on, and no aligned run from the fourth on. The last two are the same bounds for half a run. */
+enum { LOWEST_BLOCK, LOWEST_RUN, HIGHEST_END, HIGHEST_RUN_END, LOWEST_HALF, HIGHEST_HALF_END, CURSORS };
 
 /* See slots.h. */
 struct lent_slots {
