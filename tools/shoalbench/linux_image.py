@@ -1,4 +1,5 @@
 """Builds the kernel and initramfs of every Linux guest from Debian packages, which are unpacked and never installed."""
+import fcntl
 import functools
 import lzma
 import os
@@ -28,13 +29,16 @@ def unpack(name: str, packages: list[str]) -> Path:
     """The files of the packages, in build/linux/NAME. They are fetched again when the list changes."""
     tree = Path(paths.build_folder(), "linux", name).resolve()
     listed = tree / "packages.txt"
-    if listed.exists() and listed.read_text().split() == packages:
-        return tree
-    empty(tree)
-    subprocess.run(["apt-get", "download", "-qq", *packages], cwd=tree, check=True)
-    for package in tree.glob("*.deb"):
-        subprocess.run(["dpkg", "-x", package, tree], check=True)
-    listed.write_text("\n".join(packages))
+    tree.parent.mkdir(parents=True, exist_ok=True)
+    with tree.with_suffix(".lock").open("w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)  # tests that run at once share the tree
+        if listed.exists() and listed.read_text().split() == packages:
+            return tree
+        empty(tree)
+        subprocess.run(["apt-get", "download", "-qq", *packages], cwd=tree, check=True)
+        for package in tree.glob("*.deb"):
+            subprocess.run(["dpkg", "-x", package, tree], check=True)
+        listed.write_text("\n".join(packages))
     return tree
 
 
