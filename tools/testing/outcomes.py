@@ -7,7 +7,11 @@ import re
 from pathlib import Path
 
 RESULTS = Path(os.environ.get("BUILD", "build"), "test")
-SOURCE = os.environ.get("TEST_SOURCE", "")  # a hash of the tree under test
+# The variables of this run that can leave tests out or make them smaller.
+REDUCTIONS = [name for name in ("PYTEST_ADDOPTS", "AGE_JOBS", "AGE_ROUNDS", "ORACLE_CASES", "PROBE_GROUPS")
+              if os.environ.get(name)]
+# A pass counts only for this hash of the tree under test, and for the same reductions.
+SOURCE = os.environ.get("TEST_SOURCE", "") + "".join(f" {name}={os.environ[name]}" for name in REDUCTIONS)
 SEED_LINE = re.compile(r"\bseed[ =:]+((?:0x)?[0-9a-fA-F]+)\b")
 CONSOLE_LINES = 15
 TERMINAL_CODES = re.compile(r"\x1b\[[0-9;?=]*[A-Za-z]|[\x00-\x08\x0b-\x1f]")

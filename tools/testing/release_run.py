@@ -17,7 +17,7 @@ import sys
 import time
 
 import report
-from outcomes import RESULTS, SOURCE
+from outcomes import REDUCTIONS, RESULTS, SOURCE
 
 RECORDS = RESULTS / "release"
 OWN_TARGETS = ["upgrade", "machines"]  # `make test-NAME` runs these, and `make test-long` the others
@@ -80,8 +80,8 @@ def refuse_false_passes() -> None:
     for letter in os.environ.get("MAKEFLAGS", "").partition(" ")[0].partition("-")[0]:
         if letter in "iqt":
             sys.exit(f"make -{letter} hides the results of tests; run test-release without it")
-    if os.environ.get("PYTEST_ADDOPTS"):
-        sys.exit("PYTEST_ADDOPTS can leave tests out; unset it, or use make test-long")
+    if REDUCTIONS:
+        sys.exit(f"{REDUCTIONS[0]} can leave tests out or make them smaller; unset it, or use make test-long")
 
 
 def run_subject(subject: str, options: argparse.Namespace) -> None:

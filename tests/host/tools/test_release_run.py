@@ -44,7 +44,8 @@ class Tier:
 @pytest.fixture
 def tier(tmp_path, monkeypatch):
     monkeypatch.setenv("MAKEFLAGS", "s -j2 --no-print-directory -- SUBJECT=linux")
-    monkeypatch.delenv("PYTEST_ADDOPTS", raising=False)
+    for name in release_run.REDUCTIONS:
+        monkeypatch.delenv(name)
     return Tier(tmp_path)
 
 
@@ -99,7 +100,8 @@ def test_attempts_add_up_and_a_cut_record_is_repeated(tier):
 
 
 @pytest.mark.parametrize(("name", "value", "cause"), [
-    ("MAKEFLAGS", "is -j2", "make -i"), ("MAKEFLAGS", "t", "make -t"), ("PYTEST_ADDOPTS", "-k good", "PYTEST_ADDOPTS")])
+    ("MAKEFLAGS", "is -j2", "make -i"), ("MAKEFLAGS", "t", "make -t"), ("PYTEST_ADDOPTS", "-k good", "PYTEST_ADDOPTS"),
+    ("AGE_JOBS", "30000", "AGE_JOBS")])
 def test_options_that_hide_failures_are_refused(tier, monkeypatch, name, value, cause):
     monkeypatch.setenv(name, value)
     assert tier.run() == (1, "") and cause in tier.text

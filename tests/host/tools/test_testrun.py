@@ -4,6 +4,7 @@ import signal
 import subprocess
 import sys
 import time
+from pathlib import Path
 
 import host_budget
 import pytest
@@ -201,6 +202,15 @@ def test_a_pass_of_another_source_does_not_count(tmp_path, monkeypatch, one_file
         monkeypatch.setenv("TEST_SOURCE", source)
         done = call(tmp_path, "run", "--resume", "long", *entries)
         assert done.returncode == 1 and done.stdout.endswith("1 passed, 1 failed\n"), done.stdout
+
+
+def test_a_file_that_passed_in_part_runs_again_in_full(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    (tmp_path / "test_x.py").write_text("def test_good(): pass\ndef test_bad(): assert False\n")
+    (tmp_path / "test_y.py").write_text("def test_other(): pass\n")
+    for options, counts in ("-k test_good", "1 passed, 1 failed"), ("", "2 passed, 1 failed"):
+        monkeypatch.setenv("PYTEST_ADDOPTS", options)
+        done = call(tmp_path, "run", "--resume", "long", *(f"pytest:{tmp_path}/test_{name}.py" for name in "xy"))
+        assert done.returncode == 1 and done.stdout.endswith(f"{counts}\n"), done.stdout
 
 
 def test_going_over_the_budget_is_reported_and_fails_nothing(tmp_path):
