@@ -9,6 +9,9 @@ include $(call first_of_each,$(foreach folder,$(COMPONENTS),$(sort $(wildcard $(
 
 include $(addprefix tools/mk/,image.mk setup.mk run.mk test.mk dist.mk)
 
+# A dependency file shows neither a change of flags nor a new header that hides another.
+$(patsubst %.d,%.o,$(filter %.d,$(MAKEFILE_LIST))): $(FLAGS)
+
 .PHONY: help
 help:
 	@echo 'make run        set up, build, boot three QEMU nodes and open the cluster shell  (N= BOOT= MEM= SMP=)'

@@ -34,6 +34,7 @@ $(GCM_PARTS:%=$(1)/%.o): $(1)/%.o: $(GCM_SOURCES)/%.S
 $(1)/%.o: $(BEARSSL)/src/%.c
 	@$$(MAKE_FOLDER)
 	@$$(COMPILE) $(2) $$(BEARSSL_FLAGS) -c $$< -o $$@
+-include $(patsubst %.o,%.d,$(call bearssl_objs,$(1)))
 endef
 $(BEARSSL_SRCS) $(BEARSSL)/inc/bearssl.h: $(THIRD)/bearssl/src.stamp ;
 

@@ -20,6 +20,15 @@ HIDING_HEADERS := $(sort $(LIBC_HEADERS) $(call headers_in,fake port ports frees
 export CCACHE_NAMESPACE := $(firstword $(shell cksum <<<'$(HIDING_HEADERS)'))
 export NAMESAKES := $(filter-out $(HIDING_HEADERS),$(SPELLED_ALIKE))
 
+# Objects depend on this file, which changes with the flags and with the names of those headers. It holds the text of the rules,
+# so a change of branches and back rebuilds nothing.
+FLAGS := $(BUILD)/flags
+FLAGS_FROM := $(wildcard $(addprefix tools/mk/,config.mk compile.mk archive.mk program.mk bearssl.mk))
+FLAGS_PRINT := cat $(FLAGS_FROM) - <<<'$(HIDING_HEADERS) $(NAMESAKES)'
+FLAGS_WRITE := mkdir -p $(BUILD) && $(FLAGS_PRINT) >$(FLAGS).$$$$.new && mv $(FLAGS).$$$$.new $(FLAGS)
+$(shell $(FLAGS_PRINT) | cmp -s - $(FLAGS) || { $(FLAGS_WRITE); })
+$(FLAGS): ; @$(FLAGS_WRITE)
+
 CCACHE := tools/build/ccache.sh
 # The few files that encode or decode a message themselves include <idl/NAME_codec.h>.
 COMPILE = $(CCACHE) $(CLANG) -fdebug-compilation-dir=. -MD -MP -DIDL_WITHOUT_CODECS

@@ -43,14 +43,6 @@ HOST_CFLAGS = -std=gnu11 -O1 -g -fsanitize=address,undefined -fno-sanitize-recov
 
 NODE_SOURCES := $(wildcard lib/node/*.c lib/node/*/*.c)
 
-# Flags are an input as well: an object that was made with others would link all the same. What the files say counts, not when
-# they were written: a change of branches and back changes nothing.
-FLAGS := $(BUILD)/flags
-FLAGS_FROM := $(addprefix tools/mk/,config.mk compile.mk archive.mk program.mk bearssl.mk)
-FLAGS_WRITE := mkdir -p $(BUILD) && cat $(FLAGS_FROM) >$(FLAGS).$$$$.new && mv $(FLAGS).$$$$.new $(FLAGS)
-$(shell cat $(FLAGS_FROM) | cmp -s - $(FLAGS) || { $(FLAGS_WRITE); })
-$(FLAGS): ; @$(FLAGS_WRITE)
-
 .PHONY: build clean clean-all
 build: ; @true
 clean:

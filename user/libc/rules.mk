@@ -66,7 +66,7 @@ $(LIBC)/mimalloc.o: user/libc/allocators/thread_heap.c $(MIMALLOC).stamp $(NEWLI
 	  -isystem $(MIMALLOC)/src -isystem $(MIMALLOC)/include -isystem $(LIBC)/mimalloc -c $< -o $@
 $(LIBC)/thread_heap.o: $(LIBC)/mimalloc.o
 	@llvm-objcopy --wildcard --keep-global-symbol='libc_thread_heap*' $< $@
--include $(LIBC)/shared_heap.d $(LIBC)/mimalloc.d
+-include $(LIBC)/shared_heap.d $(LIBC)/mimalloc.d $(NEWLIB_REPAIRED:.o=.d)
 $(USER)/libshoal.a: $(NEWLIB_REPAIRED) $(LIBC)/shared_heap.o $(LIBC)/thread_heap.o
 
 # The library refers to thread_heap.o only weakly. These programs link it, and shoal-cc links it into every program.

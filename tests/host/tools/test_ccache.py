@@ -11,7 +11,7 @@ MAKEFILE = """SHELL := /bin/bash
 BUILD := build
 CLANG := ./compiler
 include tools/mk/compile.mk
-program:
+program: $(FLAGS)
 \t@$(COMPILE) -iquote user/a/first -Iuser/a/second -Ilib/first/include -Ilib/second/include -c user/a/source/main.c -o main.o
 \t@clang main.o -o $@
 """
@@ -40,10 +40,10 @@ def tree(tmp_path):
     return tmp_path
 
 
-def build(tree):
+def build(tree, forced=True):
     """Returns the program's status, and whether the compiler ran."""
     (tree / "compiled").unlink(missing_ok=True)
-    subprocess.run(["make", "-B", "program"], cwd=tree, check=True,
+    subprocess.run(["make", *(["-B"] if forced else []), "program"], cwd=tree, check=True,
                    env={"PATH": os.environ["PATH"], "XDG_CACHE_HOME": str(tree / "cache")})
     return subprocess.run([tree / "program"], check=False).returncode, (tree / "compiled").exists()
 
@@ -53,7 +53,7 @@ def build(tree):
                                                         ("lib/first/include/lib/public.h", "#define PUBLIC 20\n", 21)])
 def test_a_header_that_hides_another_is_used(tree, header, text, status):
     write(tree / header, text)
-    assert build(tree) == (status, True)
+    assert build(tree, forced=False) == (status, True)
 
 
 def test_namesakes_in_other_components_keep_the_cache(tree):
