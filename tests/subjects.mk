@@ -45,6 +45,7 @@ TESTS_BY_PATH += \
 # The loader, the kernel and the cluster's log.
 TESTS_BY_PATH += \
   boot/%=host,boot,pxe \
+  kernel/cluster/rings.c=units,sim,cluster,operations,many-nodes,releases,faults \
   lib/raft/%,lib/node/%,lib/tables/%,kernel/cluster/%,user/servers/logstore/%=units,sim,cluster,operations,many-nodes,releases \
   lib/link/%,lib/seal/%,lib/wire/%,net/peer/%=units,sim,faults \
   kernel/arch/x86_64/time/%,kernel/arch/x86_64/interrupts/%=units,guest,boot,kernel,kvm \
@@ -83,7 +84,7 @@ TESTS_BY_PATH += \
   user/servers/fs/snapshots/%=units,sim,storage,paging,backup,releases \
   user/servers/fs/files/%=units,sim,storage,paging,parallel-io,parallel-io-2,releases \
   user/lib/mounts/%,user/servers/names/paths/net.c,user/bin/fs/mount.c=units,site \
-  lib/hashring/%=units,sim,simulators,storage,paging,releases \
+  lib/hashring/%,user/servers/fs/store/%=units,sim,simulators,storage,paging,releases \
   lib/paxos/%,user/servers/fs/%,user/bin/fs/%,user/ports/sqlite3/%=units,sim,storage,paging,releases \
   user/servers/nfs/%,tools/patches/libnfs/%=units,site \
   user/lib/pager/%=units,storage,paging,images \

@@ -64,13 +64,14 @@ def test_a_subject_has_the_system_tests_of_its_folder() -> None:
 @pytest.mark.parametrize("path, subject", [
     ("user/bin/shoal/slurm/submit/sbatch.c", "slurm"), ("kernel/mm/cache.c", "paging"), ("user/servers/names/main.c", "paging"),
     ("user/lib/vfs/owners.c", "storage"), ("user/lib/control/rules.mk", "access"), ("user/libos/ring_server.c", "programs"),
-    ("tests/system/kernel/size.c", "kernel"), ("tests/system/storage/database.sh", "backup")])
+    ("tests/system/kernel/size.c", "kernel"), ("tests/system/storage/database.sh", "backup"),
+    ("kernel/cluster/rings.c", "faults")])
 def test_a_source_selects_its_whole_subject(path: str, subject: str) -> None:
     assert (TOP / path).exists() and whole(subject)
     assert whole(subject) <= set(selected("test-changed", f"CHANGED={path}"))
 
 
-@pytest.mark.parametrize("path", ["lib/hashring/src/hashring.c", "tests/sim/rules.mk"])
+@pytest.mark.parametrize("path", ["lib/hashring/src/hashring.c", "tests/sim/rules.mk", "user/servers/fs/store/format2/blocks.c"])
 def test_a_path_selects_the_long_runs_of_its_simulator(path: str) -> None:
     assert (TOP / path).exists()
     assert set(selected("test-long", "SUBJECT=simulators")) <= set(selected("test-changed", f"CHANGED={path}"))
