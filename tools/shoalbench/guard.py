@@ -45,6 +45,10 @@ class Comparison:
         if best is None:
             return self.no_guard
         figure, guard = row.guarded(), row.guard(best)
+        if figure == 0 and best > 0 and not row.slack and row.kind not in (Kind.EXACT, Kind.TRAFFIC):
+            figure = None  # all work takes time and instructions, so the measurement has failed
+        if figure is not None and row.within_guard(best) and row.is_better(best, figure):
+            self.rows[-1] = row._replace(best=best)  # the guard stays, so that small losses cannot add up
         complaint = f"{row.name}: {number(figure) or 'no figure'}, but its guard is {guard}"
         if figure is not None and row.depends_on_host() and not self.same_host:
             if not row.within_guard(best):
@@ -54,8 +58,6 @@ class Comparison:
         if figure is None or not row.within_guard(best):
             self.beyond.append(complaint)
             return f"{guard}, REGRESSED"
-        if row.is_better(best, figure):  # the guard stays, so that small losses cannot add up from recording to recording
-            self.rows[-1] = row._replace(best=best)
         return guard
 
     def failures(self) -> list[str]:

@@ -106,7 +106,7 @@ def test_a_time_of_another_host_fails_no_run_but_is_not_replaced_by_a_worse_one(
     assert "0 of 1 figures compared" in capsys.readouterr().out
     assert run(row._replace(value=None), may_record=False) == 1
     assert run(row._replace(value=9)) == 1 and recorded(top) == [row]
-    assert run(row._replace(value=1.25)) == 0 and recorded(top) == [row._replace(value=1.25)]
+    assert run(row._replace(value=1.25)) == 0 and recorded(top) == [row._replace(value=1.25, best=1)]
 
 
 def test_figures_of_other_options_are_neither_compared_nor_replaced(top, capsys):
@@ -168,6 +168,19 @@ def test_small_losses_do_not_add_up_and_a_gain_tightens_the_guard(top, relation,
     assert recorded(top) == [Row("x", steps[1], relation, best=100)]
     assert run(Row("x", better, relation)) == 0 and recorded(top) == [Row("x", better, relation)]
     assert run(Row("x", 100, relation), may_record=False) == 1
+
+
+def test_losses_do_not_add_up_across_hosts(top, monkeypatch):
+    given(top, Row("time", 100, kind=Kind.TIME), host="another host")
+    assert run(Row("time", 290, kind=Kind.TIME)) == 0
+    monkeypatch.setattr(harness, "host", lambda: "another host")
+    assert run(Row("time", 800, kind=Kind.TIME)) == 1
+
+
+@pytest.mark.parametrize("kind, status", [(Kind.TIME, 1), (Kind.COUNT, 1), (Kind.TRAFFIC, 0)])
+def test_only_a_count_of_events_can_fall_to_zero(top, kind, status):
+    given(top, Row("cost", 100, kind=kind))
+    assert run(Row("cost", 0, kind=kind)) == status
 
 
 def test_a_best_count_does_not_become_the_guard_of_a_ratio(top):
