@@ -5,7 +5,7 @@ from pathlib import Path
 
 from conditionals import TOKEN
 
-BYTES_MAX = 830_000
+BYTES_MAX = 820_124
 LINES_MAX = 46_700
 ASSERTIONS = ("ASSERT", "assert", "_Static_assert")
 
