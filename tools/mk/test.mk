@@ -77,7 +77,9 @@ CHANGED = $(shell git diff --name-only --no-renames '$(SINCE)' -- && git ls-file
   $(if $(filter 0,$(.SHELLSTATUS)),,$(error SINCE=$(SINCE): expected a commit of this repository))
 TESTS_long = $(if $(UNKNOWN_SUBJECTS),$(error no subject $(UNKNOWN_SUBJECTS); the subjects are: $(SUBJECTS))) \
   $(foreach subject,$(CHOSEN_SUBJECTS),$(LONG_TESTS_$(subject)))
-TESTS_changed = $(call tests_of_paths,$(CHANGED))
+# A folder stands for its files.
+files_at = $(if $(wildcard $(1)/.),$(shell git ls-files -co --exclude-standard -- '$(1)'),$(patsubst $(CURDIR)/%,%,$(1:./%=%)))
+TESTS_changed = $(call tests_of_paths,$(foreach path,$(CHANGED),$(call files_at,$(path))))
 # make test-machines writes its results into the page that is left out.
 SOURCE_HASH = $(firstword $(shell git ls-files -coz --exclude-standard ':!docs/reference/hardware-tests.md' | \
   sort -z | xargs -0 sha256sum 2>&1 | sha256sum))

@@ -47,6 +47,11 @@ def test_a_test_file_selects_itself_and_a_page_nothing():
     assert selected("test-changed", f"CHANGED={paths}") == ["pytest:tests/system/checkpoints/test_undo.py"]
 
 
+@pytest.mark.parametrize("path", ["./kernel/mm/cache.c", TOP / "kernel/mm/cache.c", "kernel/mm", "kernel/mm/"])
+def test_each_spelling_of_a_path_selects_the_same(path):
+    assert selected("test-changed", f"CHANGED={path}") == selected("test-changed", "CHANGED=kernel/mm/cache.c")
+
+
 def test_a_path_selects_its_subject_and_an_unknown_one_all_of_make_test():
     jobs, ssh = "pytest:tests/system/jobs/test_jobs.py", "pytest:tests/system/access/test_ssh.py"
     entries = set(selected("test-changed", "CHANGED=lib/sched/plan/new.c new/file.c"))
