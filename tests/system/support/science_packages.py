@@ -11,6 +11,7 @@ class Package(NamedTuple):
 
 PYTEST_TIME = r"=+ | in [\d.]+s.*"
 LISTING = r"(?m:^total \d+$)|(?<= 1 )\d+ \d+|\w{3} +\d+ \d\d:\d\d"  # the blocks, owners and times of `ls -ln`
+OUTPUT_SIZE = r"(?m:\d+(?= \w{3} +\d+ \d\d:\d\d output$))"  # in that listing, of a file that holds times of any length
 MKTEMP = r"tmp\.\w{10}"
 
 CHEMISTRY = [
@@ -46,4 +47,4 @@ NUMERICS = [
     Package("glpk", "glpk-utils", "examples/murtagh.mps", r"Time used: .*"),
     Package("metis", "metis libmetis-dev build-essential", "graphs", r" *\S+ sec\b"),
     Package("qhull", "qhull-bin libqhull-dev build-essential cmake pkg-config", varies=MKTEMP),
-    Package("tetgen", "tetgen libtet1.5-dev build-essential", varies=f"seconds: .*|{LISTING}|{MKTEMP}")]
+    Package("tetgen", "tetgen libtet1.5-dev build-essential", varies=f"seconds: .*|{OUTPUT_SIZE}|{LISTING}|{MKTEMP}")]
