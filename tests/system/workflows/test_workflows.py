@@ -132,13 +132,22 @@ def test_batchtools(ann):
     assert ok(ann(f"sacct -nXP -j {element.removesuffix('_1')} -o State")) == "COMPLETED\nCOMPLETED\nCANCELLED by 40000\n"
 
 
-def test_snakemake_reports_a_failure_and_cancels_its_jobs(sh, ann):
-    with snakemake(sh, ann, "--keep-going broken endless") as (ssh, until):
-        until("test -e started.endless && grep 'status is: .FAILED' .snakemake/log/*")
-        ssh.communicate(b"\x03", HANG_S)
-    sh.until(lambda: sh("squeue -h") == "", "no job is left")
-    assert states(ann, "broken") + states(ann, "endless") == ["FAILED", "CANCELLED by 40000"]
+def test_snakemake_reports_a_failure(sh, ann):
+    with snakemake(sh, ann, "broken") as (ssh, _):
+        assert ssh.wait(HANG_S) == 1
+    ok(ann("grep 'status is: .FAILED' .snakemake/log/*"))
+    assert states(ann, "broken") == ["FAILED"]
     assert "out of 42" in ok(ann("test ! -e broken.txt && cat .snakemake/slurm_logs/rule_broken/*"))
+
+
+def test_an_interrupted_snakemake_cancels_its_jobs(sh, ann):
+    """Snakemake 7.21 cancels nothing while it asks for the jobs' states, so this run does not get to ask."""
+    with snakemake(sh, ann, "--max-status-checks-per-second 0.001 --nolock endless") as (ssh, until):
+        until("test -e started.endless && grep 'has been submitted.*rule_endless' .snakemake/log/*")
+        ssh.stdin.write(b"\x03")
+        ssh.stdin.flush()
+        sh.until(lambda: sh("squeue -h") == "", "no job is left")
+    assert states(ann, "endless") == ["CANCELLED by 40000"]
 
 
 def test_an_array(sh, ann):
