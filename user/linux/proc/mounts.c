@@ -24,14 +24,19 @@ static const struct mount {
 
 #define FIRST_NET_ID 300 /* above those of volumes */
 
-int proc_mount_id(uint32_t device)
+static int fixed_mount_id(uint32_t device)
 {
-    if (file_device_is_net(device))
-        return FIRST_NET_ID + (int)(device - FILE_DEVICE_NET_FIRST);
     for (int id = 1; id <= (int)COUNT_OF(mounts); id++)
         if (mounts[id - 1].device == device)
             return id;
     return 1;
+}
+
+int proc_mount_id(uint32_t device)
+{
+    if (file_device_is_net(device))
+        return FIRST_NET_ID + (int)(device - FILE_DEVICE_NET_FIRST);
+    return fixed_mount_id(device);
 }
 
 static void write_path(FILE *to, const char *path)
@@ -91,7 +96,7 @@ static bool holds(const struct mount *m, const char *path)
 
 static void write_volume(FILE *to, line_writer *write_line, struct net_mounts *net, int id, struct shown_volume v)
 {
-    struct mount m = mounts[proc_mount_id(FILE_DEVICE_DATA) - 1];
+    struct mount m = mounts[fixed_mount_id(FILE_DEVICE_DATA) - 1];
     for (uint32_t position = 0; !holds(&m, v.source);)
         if (!next_net_mount(net, &position, &m))
             return;

@@ -142,9 +142,9 @@ static err_t add_task(struct task **end, const struct task_row *row, struct arri
 {
     static uint64_t last_badge;
     struct task *task = calloc(1, sizeof *task);
-    err_t err = E_NO_MEMORY;
-    if (task)
-        err = job_acquire(scheduler, os_deadline_ms(SYNC_MS), row, &task->job);
+    if (!task)
+        return E_NO_MEMORY;
+    err_t err = job_acquire(scheduler, os_deadline_ms(SYNC_MS), row, &task->job);
     if (err) {
         free(task);
         return err;

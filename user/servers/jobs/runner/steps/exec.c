@@ -87,9 +87,9 @@ bool execs_freeze(struct task *task, bool frozen)
 static err_t launch_beside(struct task *task, const struct exec *exec, struct spawned *process_out)
 {
     struct running_exec *e = malloc(sizeof *e);
-    err_t err = E_NO_MEMORY;
-    if (e)
-        err = exec_launch(task, exec, process_out);
+    if (!e)
+        return E_NO_MEMORY;
+    const err_t err = exec_launch(task, exec, process_out);
     if (err) {
         free(e);
         return err;
