@@ -3,6 +3,7 @@
 #include <base/sha256.h>
 #include <cli/net.h>
 #include <cli/options.h>
+#include <errno.h>
 #include <netinet/in.h>
 #include <os/syscall.h>
 #include <stdio.h>
@@ -14,8 +15,7 @@ static const char usage[] = "usage: blast HOST PORT MEGABYTES | blast -l PORT\n"
 
 static int failed(const char *what)
 {
-    fprintf(stderr, "blast: ");
-    perror(what);
+    fprintf(stderr, "blast: %s: %s\n", what, strerror(errno));
     return 1;
 }
 

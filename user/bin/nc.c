@@ -1,11 +1,13 @@
 /* nc [-l] [HOST] PORT: joins standard input and output to a TCP connection. */
 #include <cli/net.h>
 #include <cli/options.h>
+#include <errno.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <os/syscall.h>
 #include <poll.h>
 #include <stdio.h>
+#include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -14,8 +16,7 @@ static const char usage[] =
 
 static int failed(const char *what)
 {
-    fprintf(stderr, "nc: ");
-    perror(what);
+    fprintf(stderr, "nc: %s: %s\n", what, strerror(errno));
     return -1;
 }
 

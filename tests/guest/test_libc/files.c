@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/socket.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -12,10 +13,27 @@
 
 #define NAME "/tmp/test_libc.txt"
 
+static void check_perror_writes_once(const char *prefix, const char *expected)
+{
+    char datagram[64] = "";
+    int pair[2];
+    if (!CHECK(socketpair(AF_UNIX, SOCK_DGRAM, 0, pair) == 0))
+        return;
+    const int saved = dup(STDERR_FILENO);
+    dup2(pair[1], STDERR_FILENO);
+    errno = ENOENT;
+    perror(prefix);
+    dup2(saved, STDERR_FILENO);
+    CHECK(recv(pair[0], datagram, sizeof datagram - 1, MSG_DONTWAIT) > 0 && strcmp(datagram, expected) == 0);
+    CHECK(close(saved) == 0 && close(pair[0]) == 0 && close(pair[1]) == 0);
+}
+
 void test_stdio(void)
 {
     char line[64];
     int number = 0;
+    check_perror_writes_once("100%s", "100%s: No such file or directory\n");
+    check_perror_writes_once(NULL, "No such file or directory\n");
     FILE *f = fopen(NAME, "w+");
     if (!CHECK(f != NULL))
         return;
