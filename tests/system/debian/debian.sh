@@ -103,7 +103,17 @@ edit() {
     is "$(< text)" 'hello world'
 }
 
-try_vim() { edit vim.basic 'iHELLO \e:%!tr A-Z a-z\r:wq\r'; }
+# If a millisecond passes inside Vim's check for typed keys, it waits for the next key, on Linux too. Ctrl-L only redraws.
+keep_redrawing() {
+    until grep -qas 'text" 1L' /tmp/shown; do sleep 0.5; done
+    while printf '\f'; do sleep 0.5; done > /tmp/keys
+}
+
+try_vim() {
+    keep_redrawing &
+    edit vim.basic 'iHELLO \e:%!tr A-Z a-z\r:wq\r'
+}
+
 try_nano() { edit nano 'hello \x13\x18'; }
 try_emacs() { edit emacs-nox 'hello \x18\x13\x18\x03'; }
 try_less() { drive 'seq 5000 | less' 39 '/^4321\r' 4340 q; }
