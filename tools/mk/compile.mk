@@ -10,7 +10,8 @@ export CCACHE_DEPEND := 1
 # third-party ones, and public headers that are spelled like another. NAMESAKES are the private headers that share their name with
 # another of ours. They count only for the files that can find them (tools/build/ccache.sh).
 LIBC_HEADERS := $(sort $(shell find user/libc/include user/libc/newlib -name '*.h' ! -path '*/shoal/*'))
-OWN_HEADERS := $(shell find abi boot drivers kernel lib net tests tools user -name '*.h' ! -path 'drivers/linux/*')
+OWN_FILES := $(sort $(shell find abi boot drivers kernel lib net tests tools user -name '*.[chS]' -o -name '*.mk'))
+OWN_HEADERS := $(filter-out drivers/linux/%,$(filter %.h,$(OWN_FILES)))
 SPELLED_ALIKE := $(sort $(shell printf '%s\n' $(OWN_HEADERS) | awk \
   '{ name = $$0; if (!sub(/.*\/include\//, "", name)) sub(/.*\//, "", name) } \
    name in seen { print $$0, seen[name] } { seen[name] = $$0 }'))
@@ -23,9 +24,18 @@ export NAMESAKES := $(filter-out $(HIDING_HEADERS),$(SPELLED_ALIKE))
 # Objects depend on this file, which changes with the flags and with the names of those headers. It holds the text of the rules,
 # so a change of branches and back rebuilds nothing.
 FLAGS := $(BUILD)/flags
-FLAGS_FROM := $(wildcard $(addprefix tools/mk/,config.mk compile.mk archive.mk program.mk bearssl.mk))
+RULES_WITHOUT_FLAGS := tests/subjects.mk $(addprefix tools/mk/,dist.mk image.mk run.mk setup.mk test.mk)
+FLAGS_FROM := $(filter-out $(RULES_WITHOUT_FLAGS),$(filter %.mk,$(OWN_FILES)))
 FLAGS_PRINT := cat $(FLAGS_FROM) - <<<'$(HIDING_HEADERS) $(NAMESAKES)'
 FLAGS_WRITE := mkdir -p $(BUILD) && $(FLAGS_PRINT) >$(FLAGS).$$$$.new && mv $(FLAGS).$$$$.new $(FLAGS)
+
+# A removed source makes nothing newer, so its code would stay in programs and archives. It therefore renews $(FLAGS) too.
+OWN_SOURCES := $(filter %.c %.S,$(OWN_FILES))
+EARLIER_SOURCES := $(strip $(file <$(BUILD)/sources.list))
+ifneq ($(EARLIER_SOURCES),$(OWN_SOURCES))
+$(shell mkdir -p $(BUILD) $(if $(filter-out $(OWN_SOURCES),$(EARLIER_SOURCES)),&& rm -f $(FLAGS)))
+$(file >$(BUILD)/sources.list,$(OWN_SOURCES))
+endif
 $(shell $(FLAGS_PRINT) | cmp -s - $(FLAGS) || { $(FLAGS_WRITE); })
 $(FLAGS): ; @$(FLAGS_WRITE)
 

@@ -70,3 +70,24 @@ def test_a_component_with_many_namesakes_is_cached(tree):
     assert [build(tree), build(tree)] == [(11, True), (11, False)]
     write(tree / "user/a/first/own.h", "#define OWN 3\n")
     assert build(tree) == (13, True)
+
+
+def test_a_flag_in_the_rules_of_a_component_is_used(tree):
+    write(tree / "Makefile", MAKEFILE + "include user/a/rules.mk\n")
+    write(tree / "user/a/rules.mk", "")
+    assert build(tree, forced=False) == (11, False)
+    write(tree / "user/a/rules.mk", "COMPILE += -DMORE\n")
+    assert build(tree, forced=False) == (11, True)
+
+
+def test_a_removed_source_leaves_its_program(tree):
+    write(tree / "Makefile", MAKEFILE.replace("clang main.o", "clang main.o $(wildcard user/a/*.c)"))
+    write(tree / "user/a/early.c", "#include <unistd.h>\n__attribute__((constructor)) void early(void) { _exit(7); }\n")
+    assert build(tree) == (7, False)
+    (tree / "user/a/early.c").unlink()
+    assert build(tree, forced=False) == (11, False)
+
+
+def test_a_new_source_remakes_nothing_else(tree):
+    write(tree / "user/b/new.c", "")
+    assert subprocess.run(["make", "-q", "program"], cwd=tree, env={"PATH": os.environ["PATH"]}, check=False).returncode == 0
