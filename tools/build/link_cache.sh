@@ -16,5 +16,9 @@ restore)
     [ -d "$folder" ] || cache_restore "$entry" "$folder" lto 2>/dev/null
     mkdir -p "$folder" && echo lto >"$folder/.key"
     ;;
-store) cache_store "$entry" "$folder" 2>/dev/null || true ;;
+store)
+    # A crash of the host can leave empty files, which would fail the links of every checkout.
+    find "$folder" -name 'llvmcache-*' -empty -delete 2>/dev/null
+    cache_store "$entry" "$folder" 2>/dev/null || true
+    ;;
 esac

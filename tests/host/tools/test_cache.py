@@ -130,12 +130,22 @@ def test_the_least_recently_used_entry_is_removed(tmp_path: Path, cache: Path, m
     assert len(files(cache)) == 2
 
 
+def link_cache(action: str, folder: Path) -> Path:
+    subprocess.run([TOP / "tools/build/link_cache.sh", action, folder], check=True, timeout=LIMIT_S)
+    return folder / "object"
+
+
 def test_the_linker_gets_only_undamaged_files(tmp_path: Path, cache: Path) -> None:
-    def link_cache(action: str, name: str) -> Path:
-        subprocess.run([TOP / "tools/build/link_cache.sh", action, tmp_path / name], check=True, timeout=LIMIT_S)
-        return tmp_path / name / "object"
-    link_cache("restore", "a").write_bytes(CONTENT)
-    link_cache("store", "a")
-    assert link_cache("restore", "b").read_bytes() == CONTENT
+    link_cache("restore", tmp_path / "a").write_bytes(CONTENT)
+    link_cache("store", tmp_path / "a")
+    assert link_cache("restore", tmp_path / "b").read_bytes() == CONTENT
     flip_a_bit(*files(cache))
-    assert not link_cache("restore", "c").exists()
+    assert not link_cache("restore", tmp_path / "c").exists()
+
+
+def test_an_empty_file_of_the_linker_reaches_no_other_checkout(tmp_path: Path) -> None:
+    link_cache("restore", tmp_path / "a").write_bytes(CONTENT)
+    (tmp_path / "a/llvmcache-0").touch()
+    link_cache("store", tmp_path / "a")
+    assert link_cache("restore", tmp_path / "b").read_bytes() == CONTENT
+    assert not (tmp_path / "b/llvmcache-0").exists()
