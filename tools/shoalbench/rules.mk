@@ -20,6 +20,7 @@ bench-record:
 	  $(MAKE) --no-print-directory -s $$target RECORD=1 RECORDED=$(BENCH_LEDGER) BENCH_ARGS= BENCH_TARGETS= || \
 	    failed="$$failed $$target"; done; \
 	  [ -z "$$failed" ] || { echo "bench-record: failed:$$failed; run it again to measure the remaining parts" >&2; exit 1; }
+	@rm -f $(BENCH_LEDGER)
 
 # make bench-accept PARTS="size/calls fs/scale": records refused parts from the measurements that were kept.
 .PHONY: bench-accept

@@ -1,6 +1,7 @@
 """How the benchmarks judge and record their rows, and the tables that the manual gets."""
 import argparse
 import math
+import os
 import re
 import subprocess
 import sys
@@ -307,3 +308,12 @@ def test_the_overview_takes_the_put_of_one_client_on_the_leader():
     put = {"op": "put", "clients": 1, "on": "leader", "frames_each": 4, "writes_each": 3}
     details = [{"op": "icmp"}, put, put | {"clients": 8}, put | {"on": "follower"}]
     assert [row.value for row in overview.rows("tables", details)] == [4, 3]
+
+
+@pytest.mark.parametrize("suites, succeeds", [("true", True), ("false", False)])
+def test_only_an_unfinished_recording_is_resumed(tmp_path, suites, succeeds):
+    ledger = tmp_path / "bench-recorded.txt"
+    ledger.write_text("suite/a\n")
+    done = subprocess.run(["make", "-s", "bench-record", f"BUILD={tmp_path}", f"MAKE={suites}"], cwd=TOP,
+                          env={"PATH": os.environ["PATH"]}, check=False)
+    assert (done.returncode == 0, ledger.exists()) == (succeeds, not succeeds)
