@@ -27,6 +27,7 @@ SUBJECTS := $(sort $(patsubst LONG_TESTS_%,%,$(filter LONG_TESTS_%,$(.VARIABLES)
 #     units                        the host tests in C, with the fuzz targets and the kernel's test for data races
 #
 # Before the table, a host or system test in Python selects itself, and another file in tests/host selects its area.
+# A Python module of tests/system also selects the test files that import it, directly or through other modules.
 # Every file outside tests/ needs a row, and `make check` fails without one. So write no row for all of lib, tools, user/bin,
 # user/lib or user/servers: it would hide a new component.
 TESTS_BY_PATH := \
@@ -175,9 +176,13 @@ tests_named = $(or $(TESTS_$(1)),$(LONG_TESTS_$(1)),$(if $(filter host/%,$(1)),$
   $(error TESTS_BY_PATH names $(1), which has no tests))
 own_tests = $(or $(filter pytest:$(1),$(SYSTEM_FILES:%=pytest:%) $(HOST_TESTS) $(LONG_TESTS_tools)),\
   $(if $(filter tests/host/%,$(1)),$(call tests_of_area,$(word 3,$(subst /, ,$(1))))))
+importers = $(shell grep -lwE $(foreach module,$(1),-e '^ *(from|import) $(basename $(notdir $(module)))') tests/system/*/*.py)
+# $(1) modules whose importers are still to be found, $(2) those that are done.
+with_importers = $(if $(1),$(call with_importers,$(filter-out $(1) $(2),$(call importers,$(1))),$(1) $(2)),$(2))
+importing_tests = $(addprefix pytest:,$(filter $(SYSTEM_FILES),$(call with_importers,$(filter tests/system/%.py,$(1)))))
 # A file that runs whole does not also run for its `gate` tests.
 without_repeats = $(filter-out $(addsuffix $(comma)-m$(comma)gate,$(1)),$(sort $(1)))
-tests_of_paths = $(call without_repeats,$(foreach path,$(1),$(call own_tests,$(path))) \
+tests_of_paths = $(call without_repeats,$(foreach path,$(1),$(call own_tests,$(path))) $(call importing_tests,$(1)) \
   $(foreach name,$(sort $(foreach path,$(1),$(if $(call own_tests,$(path)),,$(call names_of_path,$(path))))),\
     $(call tests_named,$(name))))
 

@@ -106,3 +106,9 @@ def test_every_row_of_the_table_names_paths_and_tests_that_exist():
 def test_a_wrong_name_is_an_error(words, error):
     done = make(*words.split())
     assert done.returncode != 0 and error in done.stderr
+
+
+@pytest.mark.parametrize("module, importer", [("probes", "programs/test_file_calls"),
+                                              ("io_programs", "parallel-io/test_parallel_io")])
+def test_a_shared_module_selects_the_files_that_import_it(module: str, importer: str) -> None:
+    assert f"pytest:tests/system/{importer}.py" in selected("test-changed", f"CHANGED=tests/system/support/{module}.py")
