@@ -16,6 +16,12 @@ void contact_made(struct machine *n)
     n->contact_ns = n->raft->now_ns;
 }
 
+/* A forwarded proposal lets a leader go on, but it confirms no read. */
+void contact_by_proposal(struct machine *n)
+{
+    n->contact_ns = n->raft->now_ns;
+}
+
 void contact_step(struct machine *n)
 {
     const struct raft *r = n->raft;

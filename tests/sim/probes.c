@@ -7,6 +7,7 @@ PROBE(raft_init);
 PROBE(raft_start);
 PROBE(raft_update);
 PROBE(raft_receive);
+PROBE(raft_follower_heard);
 PROBE(tables_apply);
 PROBE(room_for_release);
 PROBE(node_tables_replaced);
@@ -117,6 +118,12 @@ void probe_raft_receive(struct raft *r, const struct raft_message *m)
     real_raft_receive(r, m);
     trace_json_came(running, m);
     ghost_step(running);
+}
+
+void probe_raft_follower_heard(struct raft *r, struct raft_id from)
+{
+    contact_by_proposal(running);
+    real_raft_follower_heard(r, from);
 }
 
 err_t probe_tables_apply(struct tables *t, uint64_t index, uint64_t term, const void *data, size_t bytes,

@@ -158,7 +158,7 @@ struct machine {
     uint64_t start_commit; /* that it read from its disk */
     uint64_t seen_term, seen_commit, seen_applied, seen_last, seen_last_term, promised_term;
     uint64_t seen_cut, seen_cut_term; /* of its log, and the disk does not know yet; 0: no */
-    uint64_t contacts, contact_ns;    /* Raft messages received; local time of the last */
+    uint64_t contacts, contact_ns;    /* Raft messages received; local time of the last, or of a later proposal */
     enum raft_role seen_role;
 };
 
@@ -184,6 +184,7 @@ _Noreturn void violation(enum exit_code code, const char *format, ...) __attribu
 
 /* contact.c */
 void contact_made(struct machine *n);
+void contact_by_proposal(struct machine *n);
 void contact_step(struct machine *n);
 void contact_check_read(const struct machine *n, uint64_t contacts_before);
 
