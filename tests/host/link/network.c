@@ -295,6 +295,12 @@ void network_step(uint64_t end_ns)
     }
     for (uint32_t i = 0; i < net.transit_count; i++)
         next = net.transit[i].due_ns < next ? net.transit[i].due_ns : next;
+    /* A link that stays due with nothing to do asks for the next nanosecond, and would keep a real processor busy. */
+    if (next < net.now_ns + 1000)
+        net.tiny_steps++;
+    else
+        net.tiny_steps = 0;
+    CHECK(net.tiny_steps < 10000);
     net.now_ns = next > net.now_ns ? next : net.now_ns + 1;
     deliver_due();
 }

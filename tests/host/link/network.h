@@ -42,6 +42,7 @@ struct node {
 struct network {
     struct random random;
     uint64_t now_ns;
+    uint32_t tiny_steps; /* in a row, each of less than a microsecond */
     uint32_t node_count;
     uint64_t renew_ms, renew_bytes;                  /* of links opened from now on */
     bool entropy;                                    /* the same */
