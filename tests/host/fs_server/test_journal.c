@@ -273,6 +273,15 @@ static void test_an_older_file_that_was_renamed_keeps_all(void)
     check_text("/data/old.bak", "old own");
 }
 
+static void test_an_older_file_that_was_taken_from_its_new_name_keeps_all(void)
+{
+    begin();
+    OK(names_rename(data, NEVER, OLD, "/data/done"));
+    OK(path_rename(on(3), "/done", "/archived"));
+    CHECK_STRING(take_back(), "another program has moved or removed what was /data/old");
+    check_text("/data/archived", "old");
+}
+
 static void test_a_new_file_that_was_replaced_keeps_all(void)
 {
     begin();
@@ -732,6 +741,7 @@ int main(void)
     TEST(test_a_new_directory_with_files_of_others_keeps_all);
     TEST(test_an_older_file_that_was_replaced_keeps_all);
     TEST(test_an_older_file_that_was_renamed_keeps_all);
+    TEST(test_an_older_file_that_was_taken_from_its_new_name_keeps_all);
     TEST(test_a_new_file_that_was_replaced_keeps_all);
     TEST(test_a_removal_just_before_the_loss_needs_no_note);
     TEST(test_a_file_that_another_program_has_open_stays);
