@@ -14,6 +14,7 @@ import subprocess
 import sys
 
 NOT_LIVE, NOT_CORRECT, BROKEN = 128, 129, 127  # exit statuses, docs/internals/simulator.md
+CPU_LIMIT = ["prlimit", "--cpu=600"]  # seconds for each process, so that a mutant that spins does not stop the whole run
 COPIED = ["abi", "lib", "tests/sim", "tests/host/include", "tests/host/link", "tools/linear", "user/servers/logstore",
           "user/servers/fs"]
 
@@ -61,8 +62,8 @@ def own_arguments(patch: pathlib.Path) -> list[str]:
 def hunt(place, seeds, jobs=None, more=()):
     """-> (first seed that violates something or None, what was said)"""
     side_by_side = ["--jobs", jobs] if jobs else []
-    result = subprocess.run(["./simulate", "--seeds", str(seeds), "--stop", "--no-minimum", *side_by_side, *more], cwd=place,
-                            capture_output=True, text=True, errors="replace", check=False)
+    result = subprocess.run([*CPU_LIMIT, "./simulate", "--seeds", str(seeds), "--stop", "--no-minimum", *side_by_side, *more],
+                            cwd=place, capture_output=True, text=True, errors="replace", check=False)
     said = dict(re.findall(r"^seed (\d+) at [\d.]+ s: (.*)$", result.stderr, re.M))
     failed = re.findall(r"^FAILED seed (\d+): .*?\(status (\d+)\)(.*?);", result.stdout, re.M)
     for seed, status, signal in sorted(failed, key=lambda row: int(row[0])):

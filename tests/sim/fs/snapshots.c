@@ -175,8 +175,10 @@ static bool is_renaming;
 static void rename_task(struct fs *fs)
 {
     while (is_renaming) {
+        const uint64_t started = host_now();
         OK(path_rename(fs, "a/f", "b/f"));
         OK(path_rename(fs, "b/f", "a/f"));
+        EXPECT(host_now() > started); /* with both names in place, the renames do nothing and never yield */
     }
 }
 
