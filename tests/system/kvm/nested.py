@@ -14,6 +14,10 @@ from shoalmachines import emulator
 QEMU_RELEASE = 10  # under QEMU 7.2, AVX faults in the inner guest
 MEMORY_MIB = 1280
 MODULES = ["virtio_pci", "9pnet_virtio", "9p", "kvm_amd"]
+MONITOR_S = 60
+# QEMU 10.0 can lose the wake-up for a timer interrupt, because its VMRUN changes the word of pending interrupts without the lock.
+# After a one-shot timer, Linux then halts for ever with the interrupt waiting in the APIC. A periodic timer raises it again.
+PERIODIC_TIMER = "highres=off nohz=off"
 SUCCEEDED = "the command succeeded"
 # If a step fails, the script ends, Linux panics and QEMU exits.
 INIT = """#!/bin/busybox sh
@@ -42,6 +46,18 @@ def initramfs(init: str) -> Path:
     return linux_image.pack(root)
 
 
+def emulate(command: list[str | Path], limit_s: float) -> None:
+    """If Linux is still running at the limit, the failure shows the state of its processor."""
+    with subprocess.Popen([*command, "-monitor", "stdio"], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as qemu:
+        try:
+            assert qemu.wait(limit_s) == 0, "QEMU failed"
+        except subprocess.TimeoutExpired:
+            state, _ = qemu.communicate("info registers\ninfo lapic\nquit\n", MONITOR_S)
+            raise AssertionError(f"Linux is still running after {limit_s:g} s:\n{state}") from None
+        finally:
+            qemu.kill()
+
+
 def run(command: list[str], logs: Path, limit_s: float) -> None:
     """Fails unless the command succeeds. It may write to `logs`, where linux.log gets its output."""
     mounts, shares = [], []
@@ -52,10 +68,9 @@ def run(command: list[str], logs: Path, limit_s: float) -> None:
                    f"local,path={folder},mount_tag=share{number},security_model=none,multidevs=remap,readonly={readonly}"]
     init = INIT.format(mounts="\n".join(mounts), command=shlex.join(command), succeeded=SUCCEEDED)
     console = logs / "linux.log"
-    subprocess.run([emulator.program_since(QEMU_RELEASE), "-machine", "q35", "-accel", "tcg", "-cpu", "max,-la57",
-                    "-m", str(MEMORY_MIB), "-nodefaults", "-display", "none", "-no-reboot", "-serial", f"file:{console}", *shares,
-                    "-kernel", linux_image.kernel(linux_image.generic_kernel()), "-initrd", initramfs(init),
-                    "-append", "console=ttyS0 quiet panic=-1 mitigations=off tsc=reliable"],
-                   stdin=subprocess.DEVNULL, timeout=limit_s, check=True)
+    emulate([emulator.program_since(QEMU_RELEASE), "-machine", "q35", "-accel", "tcg", "-cpu", "max,-la57",
+             "-m", str(MEMORY_MIB), "-nodefaults", "-display", "none", "-no-reboot", "-serial", f"file:{console}", *shares,
+             "-kernel", linux_image.kernel(linux_image.generic_kernel()), "-initrd", initramfs(init),
+             "-append", f"console=ttyS0 quiet panic=-1 mitigations=off tsc=reliable {PERIODIC_TIMER}"], limit_s)
     output = console.read_text(errors="replace")
     assert SUCCEEDED in output.splitlines(), output
