@@ -90,7 +90,8 @@ def calls(bench: Bench) -> list[Row]:
 
 def cpus(bench: Bench) -> list[Row]:
     """some of those calls with 128 CPUs, of which 127 are idle"""
-    one, many = (bench.machines.costs("Shoal", "/bin/size-calls few", smp=smp) for smp in ("1", "128,sockets=2,threads=2"))
+    command = "sleep 1 && /bin/size-calls few"  # with spare CPUs, a command starts while the servers are still ending the boot
+    one, many = (bench.machines.costs("Shoal", command, smp=smp) for smp in ("1", "128,sockets=2,threads=2"))
     show_costs(many, {})
     ratio = many["page fault"].instructions / one["page fault"].instructions
     return [Row("A page fault with 128 CPUs, against one", ratio, "at most", 1.1)]
