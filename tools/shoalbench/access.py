@@ -23,6 +23,7 @@ from .row import Row
 
 SESSIONS, CONNECTIONS, IDLE_MIB = 50, 200, 4
 IDLE_CONNECTIONS = 10
+SETTLE_S = 5  # a connection is idle once the thread that limits its login has ended, up to 2 s after the login
 IDLE_CONNECTION_KIB = 382  # 1.3 times that of release 0.6
 
 
@@ -107,6 +108,7 @@ def log_in(stack: contextlib.ExitStack, shoal: Cluster) -> None:
 
 
 def free_kib(shoal: Cluster) -> float:
+    time.sleep(SETTLE_S)
     return float(json.loads(shoal.exec(1, "status --json").text)["free_bytes"]) / 1024
 
 
