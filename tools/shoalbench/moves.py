@@ -88,7 +88,9 @@ def measure_moves(cluster: Cluster, mib: int, pages: int, words: int, moves: int
     name = f"{mib} MiB, {words} words of {pages} pages changing"
     yield Row(f"{name}: job move, s", statistics.median(durations), kind=Kind.TIME)
     yield Row(f"{name}: run time lost, s", statistics.median(losses), kind=Kind.TIME)
-    yield Row(f"{name}: sent in the pause, KiB", statistics.median(sent), kind=Kind.TRAFFIC, slack=128)
+    # A task that rewrites whole pages is throttled by time, so a faster host leaves more of them for the pause.
+    kind = Kind.STEADY if words == PAGE_WORDS else Kind.TRAFFIC
+    yield Row(f"{name}: sent in the pause, KiB", statistics.median(sent), kind=kind, slack=128)
     yield Row(f"{name}: pause, s", statistics.median(pauses), "at most", most_s, kind=Kind.TIME)
     return statistics.median(pauses)
 
