@@ -19,7 +19,7 @@ from sdk_build import make  # noqa: E402
 FOLDERS = ("/tmp", "/dev/shm", "/data")
 
 
-@pytest.fixture(scope="module", params=["0.5", "0.6"])
+@pytest.fixture(scope="module", params=["0.5", "0.6", "0.7"])
 def sh(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Shell]:
     """/data/old and /data/new are the same program, built with each SDK."""
     make("build/sdk.stamp")

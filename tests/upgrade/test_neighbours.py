@@ -14,7 +14,7 @@ from sdk_build import image_with, make  # noqa: E402
 from shoalcluster.client import Cluster  # noqa: E402
 
 
-@pytest.mark.parametrize("version", ["0.2", "0.3", "0.4", "0.5", "0.6"])
+@pytest.mark.parametrize("version", ["0.2", "0.3", "0.4", "0.5", "0.6", "0.7"])
 def test_old_and_new_programs_work_together(version, tmp_path):
     make("build/sdk.stamp")
     for name, build in (("old", TOP / f"build/release-{version}/build"), ("new", TOP / "build")):

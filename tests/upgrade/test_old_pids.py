@@ -20,7 +20,7 @@ def rows_of(text):
     return [(int(pid), host) for pid, host in re.findall(r"(-?\d+) (\w+)$", text, re.M)]
 
 
-@pytest.mark.parametrize("version", ["0.1", "0.2", "0.3", "0.4", "0.5", "0.6"])
+@pytest.mark.parametrize("version", ["0.1", "0.2", "0.3", "0.4", "0.5", "0.6", "0.7"])
 def test_old_programs_know_their_pids(version, tmp_path):
     compiler = TOP / f"build/release-{version}/build/sdk/bin/shoal-cc"
     has_fork = version != "0.1"  # the pids of release 0.1 are serials

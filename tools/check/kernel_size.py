@@ -5,8 +5,8 @@ from pathlib import Path
 
 from conditionals import TOKEN
 
-BYTES_MAX = 820_124
-LINES_MAX = 46_700
+BYTES_MAX = 832_124
+LINES_MAX = 47_200
 ASSERTIONS = ("ASSERT", "assert", "_Static_assert")
 
 

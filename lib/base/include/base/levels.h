@@ -62,7 +62,7 @@
 #define LEVEL_JOB_REPORTS    7u /* an attempt's end names the limit that it met; usage samples */
 #define LEVEL_LEASE_RESERVE  7u /* a full lock table still grants the leases of file servers */
 
-/* Not yet released. */
+/* Release 0.7. */
 #define LEVEL_JOINT_COMMITS    8u /* a file server commits the blocks that other servers wrote to a file */
 #define LEVEL_WRITE_PERMITS    8u /* an inode names the arbiter that orders the writes of several nodes */
 #define LEVEL_LONG_CHAINS      8u /* an installed certificate and its chain are stored in parts */
