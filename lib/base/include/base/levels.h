@@ -5,7 +5,7 @@
  * earlier one does; it adds some, which do nothing before the whole cluster is at that level, just as where they are
  * not known. 1: the first. 2: the cluster's key changes; votes tell what is committed. 3: see
  * docs/reference/formats.md. */
-#define TABLES_LEVEL_NOW 8u
+#define TABLES_LEVEL_NOW 9u
 
 /* Release 0.1. */
 #define NODE_LEVEL_OLDEST  2u /* its disks do not record a level */
@@ -76,3 +76,5 @@
 #define LEVEL_MAIL             8u /* a job's specification says who gets mail about it */
 #define LEVEL_KNOWN_PATHS      8u /* a task in an image opens files through a shared table, also after a move */
 #define LEVEL_PARTITION_GROUPS 8u /* a partition lists groups */
+
+/* Not yet released: level 9. */
