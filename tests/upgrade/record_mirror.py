@@ -1,4 +1,4 @@
-"""Records a single node that mirrors /data on two disks, and has a job history there."""
+"""Records a single node that mirrors /data on two disks, and has an indexed job history there."""
 import pathlib
 from typing import Any
 
@@ -9,6 +9,9 @@ DISK = "partner"
 BEFORE = "mkdir /data/before && cd /data/before && echo small > small && seq 30000 > large && seq 2000 > removed"
 AFTER = "cp -r /data/before /data/after && rm /data/before/removed && echo appended >> /data/before/large"
 QUESTIONS = ["fs mirror", "find /data/before /data/after -type f | sort | xargs sha256sum"]
+INDEX_BUILD = "od -An -tx8 -j24 -N8 /data/.jobs/history/index/root"  # `build` of struct index_node; a new index has another
+INDEX_QUESTIONS = ["job list --last 2 --json", "job list --name slow --json",
+                   "sacct -anPX -S 2020-01-01 --name hungry -o JobID,JobName,State"]
 
 
 def record_mirror(out: pathlib.Path, cpu: str) -> dict[str, Any]:
@@ -22,8 +25,9 @@ def record_mirror(out: pathlib.Path, cpu: str) -> dict[str, Any]:
     say(cluster, f"{BEFORE} && disk init --yes {DISK}")
     await_stores(cluster, 2)
     say(cluster, AFTER)
-    history = record_history(cluster)
+    history = record_history(cluster) | ask(cluster, INDEX_QUESTIONS)
     await_stores(cluster, 2)
     printed = ask(cluster, QUESTIONS) | history
+    build = ask(cluster, [INDEX_BUILD])
     cut_power(cluster, (1,))
-    return {"mirror": {"disk": DISK, "printed": printed}}
+    return {"mirror": {"disk": DISK, "printed": printed, "index_build": build}}

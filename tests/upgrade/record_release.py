@@ -1,9 +1,11 @@
 #!/usr/bin/python3
 """Records everything that a release stores, with that release's own image and tools. Usage: record_release.py RELEASE TREE
 
-TREE is a copy of the release, 0.6 or later, after `make build sdk`. The archive fixtures/RELEASE-cluster.tar.xz holds
+TREE is a copy of the release, 0.7 or later, after `make build sdk`. The archive fixtures/RELEASE-cluster.tar.xz holds
     cluster/       the runner's folder of three nodes, after a power cut with jobs running, queued and suspended
     mirror/        the runner's folder of a single node that mirrors /data and has a job history, after a power cut
+    site/          the runner's folder of the nodes 1, 65 and 1000, which have a site's settings, after a power cut
+    site.tar       their backup with --all; site_keys/ has the SSH keys of their accounts
     disks/         the further disks of all those nodes
     tables.bak     a backup of its tables
     full.tar       a backup with --all, from before CHANGES and the saved tasks; incremental.tar adds those
@@ -26,7 +28,8 @@ from typing import Any
 from record_accounts import GROUP_QUESTIONS, record_group, record_group_quota, record_link, record_self_service
 from record_jobs import JOB_QUESTIONS, PLAN_QUESTIONS, PLANS, record_samples, record_waiting_jobs
 from record_mirror import record_mirror
-from recording import add_key, ask, await_stores, count_usage, create_disk, cut_power, say
+from record_site import record_site
+from recording import add_key, ask, await_stores, count_usage, create_disk, cut_power, output_of, say
 
 HERE = pathlib.Path(__file__).resolve().parent
 NODES = (1, 2, 3)
@@ -110,12 +113,6 @@ def add_programs(cluster, out, tree):
     cluster.copy_in(1, out / "ledger", PROGRAMS["sdk"])
     subprocess.run([*compilers[out / "ledger"], "-Os", "-s", HERE / "attributes.c", "-o", out / "attributes"], check=True)
     cluster.copy_in(1, out / "attributes", ATTRIBUTES)
-
-
-def output_of(cluster: Any, command: str) -> bytes:
-    done = cluster.ssh(1, command)
-    assert done.returncode == 0, (command, done.stderr)
-    return bytes(done.stdout)
 
 
 def record_full_backup(cluster: Any, out: pathlib.Path) -> dict[str, Any]:
@@ -251,11 +248,13 @@ def main(release, tree):
     with tempfile.TemporaryDirectory(prefix="shoal-f") as name:
         out = pathlib.Path(name)
         answers = record_pxe(out, tree / "build") | record_cluster(out, tree) | record_mirror(out, CPU)
+        answers |= record_site(out, CPU, out / "ledger")
         (out / "answers.json").write_text(json.dumps(answers, indent=1))
         kept = ["answers.json", "tables.bak", "user_key", "account_key", "quota_key", "own_key", "pxe",
-                "full.tar", "incremental.tar", "shapes.tar.gz", "disks",
-                *(f"cluster/node{node}/disk.img" for node in NODES), "mirror/node1/disk.img",
-                *(f"{folder}/{file}" for folder in ("cluster", "mirror") for file in ("settings.json", "state.json", "key"))]
+                "full.tar", "incremental.tar", "shapes.tar.gz", "disks", "site.tar", "site_keys/carol_key", "site_keys/dave_key",
+                *(f"{folder}/node{node}/disk.img" for folder in ("cluster", "site") for node in NODES), "mirror/node1/disk.img",
+                *(f"{folder}/{file}" for folder in ("cluster", "mirror", "site")
+                  for file in ("settings.json", "state.json", "key"))]
         # Without their holes, the disks are close enough for xz to store the replicas once.
         subprocess.run(["tar", "--sparse", "--hole-detection=raw", "-I", "xz --lzma2=preset=6,dict=64MiB", "-C", out, "-cf",
                         HERE / "fixtures" / f"{release}-cluster.tar.xz", *kept], check=True)

@@ -14,6 +14,12 @@ def say(cluster: Any, command: str, node: int = 1) -> str:
     return str(result.text)
 
 
+def output_of(cluster: Any, command: str) -> bytes:
+    done = cluster.ssh(1, command)
+    assert done.returncode == 0, (command, done.stderr)
+    return bytes(done.stdout)
+
+
 def ask(cluster: Any, questions: list[str]) -> dict[str, str]:
     return {question: say(cluster, question) for question in questions}
 
@@ -24,11 +30,15 @@ def create_key(file: pathlib.Path) -> str:
     return file.with_suffix(".pub").read_text().strip()
 
 
+def login_with(cluster: Any, file: pathlib.Path, *options: str) -> Login:
+    ssh = ["ssh", "-F", "none", "-p", str(cluster.forward(1, 22)), "-i", str(file), "-oIdentitiesOnly=yes",
+           "-oStrictHostKeyChecking=no", f"-oUserKnownHostsFile={file.with_name('known_hosts')}", *options, "127.0.0.1"]
+    return lambda command: subprocess.check_output([*ssh, command], stdin=subprocess.DEVNULL, text=True)
+
+
 def add_key(cluster: Any, file: pathlib.Path, words: str) -> Login:
     say(cluster, f"echo '{create_key(file)}' | access add-key {words}")
-    ssh = ["ssh", "-F", "none", "-p", str(cluster.forward(1, 22)), "-i", str(file), "-oIdentitiesOnly=yes",
-           "-oStrictHostKeyChecking=no", f"-oUserKnownHostsFile={file.with_name('known_hosts')}", "127.0.0.1"]
-    return lambda command: subprocess.check_output([*ssh, command], stdin=subprocess.DEVNULL, text=True)
+    return login_with(cluster, file)
 
 
 def create_disk(file: pathlib.Path, size: int) -> dict[str, list[str]]:

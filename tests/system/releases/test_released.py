@@ -20,10 +20,27 @@ from shoalpxe.state import State
 from ssh_options import QUICK_EXCHANGE
 
 NODES = (1, 2, 3)
-LEVELS = {"0.2": 3, "0.3": 4, "0.4": 5, "0.5": 6, "0.6": 7}
+LEVELS = {"0.2": 3, "0.3": 4, "0.4": 5, "0.5": 6, "0.6": 7, "0.7": 8}
 BELOW_LEVEL_6 = [release for release, level in LEVELS.items() if level < 6]
 FROM_LEVEL_6 = [release for release, level in LEVELS.items() if level >= 6]
 FROM_LEVEL_7 = [release for release, level in LEVELS.items() if level >= 7]
+FROM_LEVEL_8 = [release for release, level in LEVELS.items() if level >= 8]
+# The recorded mail relay is port 2525 of node 1. This answers there, and appends what it is sent to /tmp/mail.
+RELAY = r"""mkfifo /tmp/replies
+answer() {
+    printf '220 ready\r\n'
+    while read -r line; do
+        echo "$line" >> /tmp/mail
+        case $line in
+        DATA?) printf '354 go on\r\n'; is_text=yes;;
+        .?) printf '250 queued\r\n'; is_text=;;
+        QUIT?) printf '221 bye\r\n'; return;;
+        *) [ $is_text ] || printf '250 ok\r\n';;
+        esac
+    done
+}
+while :; do nc -l 2525 < /tmp/replies | answer > /tmp/replies; done
+"""
 
 
 @pytest.fixture(params=LEVELS)
@@ -233,6 +250,17 @@ def check_further_disks(cluster, answers):
     shell(cluster, "fs check /data/shapes")
 
 
+def check_index_is_kept(cluster: Cluster, answers: Any) -> None:
+    """Searches work without an index, and a writer replaces one that it cannot read. So the next job must extend this one."""
+    if "index_build" not in answers["mirror"]:  # before release 0.7
+        return
+    digest = "md5sum /data/.jobs/history/index/root"
+    before = shell(cluster, digest)
+    shell(cluster, "run --job --wait --name indexed true")
+    cluster.wait_until(lambda: shell(cluster, digest) != before, "the index has the job", HANG_S)
+    check_answers(cluster, 1, answers["mirror"]["index_build"])
+
+
 def wait_healthy(cluster: Cluster) -> Any:
     """Returns the status of /data."""
     def healthy() -> Any:
@@ -422,13 +450,103 @@ def test_the_mirrored_disks_open(recorded: pathlib.Path, answers: Any, clocks: A
             cluster.restart(1, blank_disk=True)
             wait_ready(cluster, (1,))
             cluster.wait_until(lambda: cluster.exec(1, "test -d /data/after", HANG_S).status == 0, "the files return", HANG_S)
-            printed = {question: then for question, then in printed.items() if not question.startswith("job ")}
+            printed = {question: then for question, then in printed.items() if not question.startswith(("job ", "sacct "))}
         status = wait_healthy(cluster)
         assert status["replicas"] == 2 and [store["state"] for store in status["stores"]] == ["up", "up"]
         check_answers(cluster, 1, printed)
         shell(cluster, "fs check")
+        if not loses_log_disk:
+            check_index_is_kept(cluster, answers)
     finally:
         cluster.down()
+
+
+def check_partition_admits_its_group(carol: list[Any], dave: list[Any]) -> None:
+    """Only carol is in the group."""
+    submit = "cd /tmp && srun -Q -p ours hostname"
+    assert ok(run(*carol, submit)) in ("node65\n", "node1000\n")
+    refused = run(*dave, submit)
+    assert refused.returncode != 0 and b"partition" in refused.stderr
+
+
+def check_share_of_the_tables(carol: list[Any], dave: list[Any]) -> None:
+    """carol's keys fill her share. She would not be refused if they had lost their owner."""
+    put = "head -c 30000 /dev/zero | put more -"
+    assert b"share" in run(*carol, put).stderr
+    ok(run(*dave, f"{put} && del more"))
+
+
+def check_writes_keep_their_order(cluster: Cluster, numbers: list[int]) -> None:
+    """Each node is the recorded arbiter of one file. The first write is still buffered when another node makes the second."""
+    for number in numbers:
+        file = f"/data/shared/of{number}"
+        said = shell(cluster, f"(exec 3<>{file}; printf older >&3; on 1000 sh -c 'printf new 1<>{file}'); head -c5 {file}", 2)
+        assert said == "newer", file
+
+
+def check_moving_task_arrives(cluster: Cluster, site: Any) -> None:
+    """It runs tests/upgrade/ledger.c, and was saved on its way from node 65 to node 1000."""
+    assert json.loads(shell(cluster, "job show moving --json"))["state"] == "pending"
+    shell(cluster, "touch /data/ledgers/moving.2 /data/ledgers/moving.3 && job label 1000 far=yes && job wait moving")
+    assert shell(cluster, "job logs --stdout moving") == f"{site['first_line']}second part\n{site['first_line']}"
+    assert json.loads(shell(cluster, "job show moving --json"))["tasks"][0]["node"] == 1000
+    shell(cluster, "cmp /data/ledgers/input /data/ledgers/moving.copy")
+
+
+def check_mail_arrives(cluster: Cluster, site: Any) -> None:
+    """The array's mail also reports the element that failed under the release."""
+    shell(cluster, f"scontrol release {site['array']}_1")
+    cluster.wait_until(lambda: cluster.exec(1, "cat /tmp/mail").text.count("\nSubject:") == 2
+                       and json.loads(shell(cluster, "access mail queue --json")) == [], "both mails are sent", HANG_S)
+    received = " ".join(shell(cluster, "cat /tmp/mail").split())
+    assert received.count("RCPT TO:<carol@site.test>") == 2
+    assert "Name=mailed Ended" in received and "Mixed, ExitCode [0-3]" in received
+
+
+@pytest.mark.gate
+@pytest.mark.parametrize("release", FROM_LEVEL_8, indirect=True)
+def test_the_site_opens(release: str, recorded: pathlib.Path, answers: Any, clocks: Any, logs: pathlib.Path,
+                        tmp_path: pathlib.Path) -> None:
+    site = answers["site"]
+    cluster = Cluster.up(folder=str(recorded / "site"), attached=True, accel="tcg", logs=str(logs), cpu=answers["cpu"],
+                         numbers=site["numbers"], node_settings=clocks)
+    try:
+        wait_ready(cluster)
+        assert level(cluster) == LEVELS[release]
+        carol, dave = ([*ssh_with(recorded / f"site_keys/{name}_key", cluster, site), f"-l{name}"] for name in ("carol", "dave"))
+        check_answers(cluster, 3, site["printed"])
+        check_share_of_the_tables(carol, dave)
+
+        cluster.wait_until(lambda: cluster.exec(1, "upgrade finalize", limit=HANG_S).status == 0, "finalized", HANG_S)
+        check_answers(cluster, 2, site["printed"])
+        (tmp_path / "relay.sh").write_text(RELAY)
+        cluster.copy_in(1, tmp_path / "relay.sh", "/tmp/relay.sh")
+        cluster.type(1, "sh /tmp/relay.sh\n")
+        check_share_of_the_tables(carol, dave)
+        shell(cluster, "del --prefix hoard/")
+        check_partition_admits_its_group(carol, dave)
+        check_writes_keep_their_order(cluster, site["numbers"])
+        check_moving_task_arrives(cluster, site)
+        check_mail_arrives(cluster, site)
+        # She has no quota. Without shares of /data, the error would be ENOSPC.
+        assert b"quota" in run(*carol, "dd if=/dev/zero of=/data/home/carol/endless bs=64k").stderr.lower()
+    finally:
+        cluster.down()
+
+
+@pytest.mark.gate
+@pytest.mark.parametrize("release", FROM_LEVEL_8, indirect=True)
+def test_the_backup_of_the_site_restores(recorded: pathlib.Path, answers: Any, clocks: Any, node: Any) -> None:
+    cluster = node(node_settings={"1": clocks["1"]}, cpu=answers["cpu"])
+    wait_ready(cluster, (1,))
+    ok(cluster.ssh(1, "restore -", (recorded / "site.tar").read_bytes()))
+    printed = answers["site"]["backed_up"]
+    job = json.loads(printed["job show steps --json"])
+    for task in job["tasks"]:
+        del task["node_name"]  # a restored cluster lacks the nodes
+    check_answers(cluster, 1, printed | {"job show steps --json": json.dumps(job)})
+    relay = json.loads(shell(cluster, "access mail status --json"))
+    assert (relay["host"], relay["port"], relay["domain"]) == ("10.0.0.1", 2525, "site.test")
 
 
 @pytest.mark.gate
