@@ -34,7 +34,7 @@ DRIFT = 0.01
 LEASE_NS = 6_000_000_000  # of the tables, and what a report of it may be late
 SILENCE_NS = 1_000_000_000  # a node that is not heard for shorter keeps its lease
 WATCH_NS = 10_000_000_000  # by its own clock a machine tells its watchers sooner than that what it knows
-LOCKS = 2                 # of a generation, as in user/bin/load/load.h
+LOCKS = 2                 # of a generation, as in tests/guest/load/load.h
 ADDED = 1_000_000         # operations from this number on are not the client's own
 ACCOUNT = re.compile(r";a(\d)=(\d+)")
 TAG = re.compile(r"^((n\d+\.\d+)\.\w+)\.(\d+)")

@@ -14,8 +14,8 @@ KERNEL_PLAIN := $(BUILD)/kernel/plain.elf
 $(KERNEL_PLAIN): $(KERNEL_ELF)
 	@llvm-objcopy --strip-all $< $@
 
-# What only the test image contains: everything below test/, the fault tests' client, and the programs of tests/guest.
-TEST_ONLY := test/% bin/load $(addprefix bin/,$(basename $(notdir $(wildcard tests/guest/*.c))) \
+# What only the test image contains: everything below test/, and the programs of tests/guest.
+TEST_ONLY := test/% $(addprefix bin/,$(basename $(notdir $(wildcard tests/guest/*.c))) \
   $(sort $(patsubst tests/guest/%/,%,$(dir $(wildcard tests/guest/*/*.c)))))
 PRODUCT_FILES = $(filter-out $(addprefix $(BUILD)/root/,$(TEST_ONLY) $(addprefix sym/,$(TEST_ONLY))),$(ROOT_FILES))
 

@@ -1,6 +1,6 @@
 """Three machines with clients that work all the time, and what can be asked of them while they are harmed.
 
-Each node's console shell holds the lock heldN and runs `load` (user/bin/load). What that prints is recorded
+Each node's console shell holds the lock heldN and runs `load` (tests/guest/load). What that prints is recorded
 (tools/shoalnemesis/record.py) and judged in the end (tools/history.py).
 """
 import re
