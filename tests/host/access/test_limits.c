@@ -1,6 +1,6 @@
 /* The limits on connections and on helper processes. */
 #include "connections/admission.h"
-#include "http/proxies.h"
+#include "http/protocol/proxies.h"
 #include "world.h"
 
 #include <sched.h>

@@ -1,6 +1,6 @@
 /* Behind a trusted proxy, limits and events belong to the client. Nobody else can choose an address. */
 #include "access.h"
-#include "http/proxies.h"
+#include "http/protocol/proxies.h"
 #include "world.h"
 
 enum { PROXY = 0x0a000001, VISITOR = 0x0a00000a /* 10.0.0.10 */ };

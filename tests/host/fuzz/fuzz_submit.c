@@ -1,5 +1,5 @@
 /* The JSON body of a submission to the API: it becomes a job's specification, or is refused once, with a reason. */
-#include "http/api_submit.c" // NOLINT(bugprone-suspicious-include): read_json is static
+#include "http/api/submit.c" // NOLINT(bugprone-suspicious-include): read_json is static
 
 #include "fuzz.h"
 

@@ -51,7 +51,7 @@ $(FUZZ_FS): $(FUZZ_FS_OBJECTS) $(FS_CORE:%.c=$(SANITIZED)/%.o)
 $(FUZZ_FS): FUZZ_LIBRARIES := -lsqlite3 -Wl,--gc-sections
 # The targets of remote access link its parsers and their libraries, without cryptography and the cluster.
 FUZZ_HTTP_OBJECTS := $(patsubst %,$(FUZZ)/obj/%.o,tests/host/fuzz/fuzz_http user/lib/cli/json user/lib/cli/lines \
-  $(addprefix $(ACCESS)/http/,conditions headers json_body proxies request response routes exchange))
+  $(addprefix $(ACCESS)/http/,routes exchange $(addprefix protocol/,conditions headers json_body proxies request response)))
 FUZZ_SFTP_OBJECTS := $(patsubst %,$(FUZZ)/obj/%.o,tests/host/fuzz/fuzz_sftp $(addprefix $(ACCESS)/ssh/,sftp sftp_attributes sftp_extensions sftp_handles))
 $(FUZZ_HTTP_OBJECTS) $(FUZZ_SFTP_OBJECTS): FUZZ_CFLAGS += -D_GNU_SOURCE -include tests/host/fuzz/bsd_strings.h -I$(ACCESS) \
   $(ACCESS_INCLUDE) $(CONTROL_INCLUDE) -Iuser/libos/include
@@ -65,7 +65,7 @@ $(FUZZ)/fuzz_http: FUZZ_LIBRARIES = -Wl,--gc-sections \
   $(patsubst %,-Wl$(comma)--defsym=%=fuzz_handler,$(shell sed -n '/^handler /{s/^handler//; s/[,;]//g; p}' $(ACCESS)/http/http.h))
 $(FUZZ)/fuzz_sftp: $(FUZZ_SFTP_OBJECTS) $(patsubst %,$(FUZZ)/third/libssh/src/src/%.o,buffer error log sftp sftp_common sftpserver string)
 $(FUZZ)/fuzz_sftp: FUZZ_LIBRARIES := -Wl,--gc-sections,--wrap=sftp_get_client_message,--wrap=ssh_string_to_char
-$(FUZZ)/fuzz_submit: $(FUZZ)/obj/$(ACCESS)/http/json_body.o $(PARSERS_SANITIZED)
+$(FUZZ)/fuzz_submit: $(FUZZ)/obj/$(ACCESS)/http/protocol/json_body.o $(PARSERS_SANITIZED)
 FUZZ_UNPACK_OBJECTS := $(FUZZ)/obj/user/lib/images/unpack.o $(DEFLATE_SOURCES:$(THIRD)/%.c=$(FUZZ)/third/%.o)
 $(FUZZ_UNPACK_OBJECTS): private COMPILE += -isystem $(DEFLATE)
 $(FUZZ_UNPACK_OBJECTS): $(DEFLATE).stamp user/lib/images/include/images/file.h

@@ -24,9 +24,9 @@ $(ACCESS_OUT)/libssh/libssh_version.h: $(THIRD)/libssh/src.stamp
 $(eval $(call THIRD_PARTY_ARCHIVES,access,$(ACCESS)/port/archive.sh,$(ACCESS_PACKAGES),\
   $(OPENSSL).stamp $(ACCESS_OUT)/libssh/libssh_version.h $(ACCESS)/port/config.h,libraries.a,$(ACCESS_INCLUDE)))
 
-include $(ACCESS)/http/parsers.mk
+include $(ACCESS)/http/protocol/parsers.mk
 
-ACCESS_SOURCES := $(wildcard $(ACCESS)/*.c $(ACCESS)/*/*.c)
+ACCESS_SOURCES := $(wildcard $(ACCESS)/*.c $(ACCESS)/*/*.c $(ACCESS)/http/*/*.c)
 $(eval $(call C_PROGRAM,bin/access,$(ACCESS_SOURCES),-D_GNU_SOURCE -I$(ACCESS) $(ACCESS_INCLUDE) \
   $(CONTROL_INCLUDE),$(ARCHIVES)/access/libraries.a $(ARCHIVES)/openssl/openssl.a $(PARSERS_ARCHIVE) $(CONTROL_LIBS)))
 $(ACCESS_SOURCES:%.c=$(USER)/programs/bin/access.dir/%.o): | $(ACCESS_NEEDS)

@@ -2,11 +2,13 @@
  *
  * Each connection has a thread, which answers its requests in order, and an exchange belongs to that thread alone.
  * Handlers may block, and hold no lock while they do. They act for the client only through x->cluster and x->control.
- * Files and processes have the role of the process, so a route that uses them runs in a worker (worker.c). */
+ * Files and processes have the role of the process, so a route that uses them runs in a worker (worker.c).
+ *
+ * The folder protocol/ reads requests and sends responses, and api/ has the handlers that routes.c chooses from. */
 #pragma once
 
-#include "conditions.h"
 #include "credentials/credentials.h"
+#include "http/protocol/conditions.h"
 
 #include <control/control.h>
 #include <sys/types.h>

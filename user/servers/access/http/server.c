@@ -1,8 +1,8 @@
 /* The HTTPS server: a thread for each connection. It exits when idle, and the listener starts it again on demand. */
 #include "access.h"
 #include "connections/admission.h"
-#include "proxies.h"
-#include "request.h"
+#include "http/protocol/proxies.h"
+#include "http/protocol/request.h"
 
 #include <abi/file.h>
 #include <idl/file.h>

@@ -1,5 +1,5 @@
 /* /v1/processes and the nodes' kernel logs. These handlers run in a process with the token's role. */
-#include "http.h"
+#include "http/http.h"
 
 #include <control/processes.h>
 

@@ -2,7 +2,7 @@
  * output as JSON lines. As over SSH, the command ends when its client hangs up. */
 #include "access.h"
 #include "connections/connection.h"
-#include "http.h"
+#include "http/http.h"
 
 #include <abi/node.h>
 #include <cli/lines.h>

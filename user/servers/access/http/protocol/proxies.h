@@ -5,7 +5,7 @@
  * proxy passes on those that it does not set. */
 #pragma once
 
-#include "http.h"
+#include "http/http.h"
 
 /* `address` is IPv4, in host byte order. */
 bool proxy_is_trusted(uint32_t address);

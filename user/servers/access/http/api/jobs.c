@@ -1,5 +1,5 @@
 /* /v1/jobs, /v1/images, /v1/capacity and the labels of nodes. */
-#include "http.h"
+#include "http/http.h"
 
 #include <control/images.h>
 #include <control/job_samples.h>

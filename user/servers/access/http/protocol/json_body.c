@@ -1,7 +1,7 @@
 /* A request's body as JSON. Scripts write JSON with printf, so some text outside RFC 8259 is accepted: a byte order
  * mark, strings with raw control characters or bytes that are not UTF-8, and numbers with leading zeros or a
  * final point. Members keep their order, and a repeated name is kept too. */
-#include "http.h"
+#include "http/http.h"
 
 #include <base/assert.h>
 #include <ctype.h>

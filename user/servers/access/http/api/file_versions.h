@@ -4,7 +4,7 @@
  * requests for one version, on any nodes, only one succeeds. Other writers are held off only if they take that lock. */
 #pragma once
 
-#include "http.h"
+#include "http/http.h"
 
 #include <sys/stat.h>
 

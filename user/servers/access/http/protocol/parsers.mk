@@ -7,4 +7,4 @@ PARSERS_SANITIZED = $(patsubst %,$(FUZZ)/third/%.o,$(addprefix llhttp/src/src/,a
 
 ACCESS_NEEDS += $(PARSERS:%=$(THIRD)/%/src.stamp)
 ACCESS_INCLUDE += $(PARSERS_FLAGS)
-$(eval $(call THIRD_PARTY_ARCHIVES,parsers,$(ACCESS)/http/parsers.sh,$(PARSERS),,parsers.a,$(PARSERS_FLAGS)))
+$(eval $(call THIRD_PARTY_ARCHIVES,parsers,$(ACCESS)/http/protocol/parsers.sh,$(PARSERS),,parsers.a,$(PARSERS_FLAGS)))

@@ -1,7 +1,7 @@
 /* /metrics in the Prometheus text format. docs/operations/monitoring.md lists the series. */
 #include "access.h"
-#include "http.h"
-#include "tls.h"
+#include "http/http.h"
+#include "http/protocol/tls.h"
 
 #include <control/disk_health.h>
 #include <control/jobs.h>

@@ -1,5 +1,5 @@
 /* /v1/keys and /v1/watch. */
-#include "http.h"
+#include "http/http.h"
 
 #include <idl/cluster.h>
 #include <openssl/evp.h>

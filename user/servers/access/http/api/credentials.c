@@ -1,7 +1,7 @@
 /* /v1/credentials and /v1/site-ids. These handlers run in a worker, since they use libssh. */
 #include "accounts/site_records.h"
 #include "credentials/enrolment.h"
-#include "http.h"
+#include "http/http.h"
 
 #include <string.h>
 #include <yyjson.h>

@@ -1,5 +1,5 @@
 /* /healthz, /v1/status, /v1/nodes, /v1/fs, /v1/backup and /v1/upgrade. */
-#include "http.h"
+#include "http/http.h"
 
 #include <control/backup.h>
 #include <control/cluster.h>

@@ -4,7 +4,7 @@
  * describes the client is ignored, and so are trailers. A header that is sent several times is one list. */
 #pragma once
 
-#include "http.h"
+#include "http/http.h"
 
 #define HEADER_VALUE_BYTES ETAG_LIST_BYTES
 

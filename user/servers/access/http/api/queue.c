@@ -1,6 +1,6 @@
 /* The routes that hold, requeue and signal jobs, and /v1/partitions, /v1/licenses, /v1/windows, /v1/limits and
  * /v1/usage. */
-#include "http.h"
+#include "http/http.h"
 
 #include <control/plans.h>
 #include <control/processes.h>

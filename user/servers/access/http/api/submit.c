@@ -1,5 +1,5 @@
 /* Submissions, plans and updates. The body is a job file, or a JSON object with the same keys. */
-#include "http.h"
+#include "http/http.h"
 
 #include <control/submit.h>
 #include <stdlib.h>

@@ -1,6 +1,6 @@
 /* /v1/locks and /v1/leases. */
 #include "access.h"
-#include "http.h"
+#include "http/http.h"
 #include "lease.h"
 
 #include <idl/lease.h>

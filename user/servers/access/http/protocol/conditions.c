@@ -1,6 +1,6 @@
 /* See conditions.h. */
 #include "access.h"
-#include "http.h"
+#include "http/http.h"
 
 #include <base/assert.h>
 #include <base/compare.h>
