@@ -100,7 +100,7 @@ TESTS_BY_PATH += \
 # Access to a cluster, and its operation.
 TESTS_BY_PATH += \
   user/servers/access/import/%=host,site \
-  user/servers/access/mail/%=units,site \
+  user/servers/mail/%=units,site \
   user/servers/access/%,user/bin/login/%=units,access \
   user/servers/node/%=units,operations,cluster \
   user/servers/supervisor/%,user/servers/console/%,user/lib/bundle/%=test,boot,programs \

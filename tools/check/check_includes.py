@@ -19,7 +19,7 @@ OWNERS = {"abi": "abi", "base": "base", "wire": "wire", "raft": "raft", "tables"
           "driver": "driver", "lwip": "lwip", "netif": "lwip", "arch": "lwip", "bearssl.h": "bearssl", "cli": "userlib",
           "bundle": "userlib", "plain": "userlib", "efi.h": "gnuefi", "efilib.h": "gnuefi", "test": "testlib",
           "sched": "sched", "jobs": "userlib", "images": "userlib", "vfs": "userlib", "pager": "userlib",
-          "stacks": "userlib", "stopped": "userlib"}
+          "stacks": "userlib", "stopped": "userlib", "mail": "mail"}
 # The functions on bytes that every environment has; lib/base/freestanding has them for the kernel.
 BYTES = "string.h"
 
@@ -47,7 +47,7 @@ ROWS = [
     ("user/libos/", {"abi", "base", "wire", "libos", BYTES}),
     ("user/libc/", {"abi", "base", "libos", "libc"}),
     ("user/lib/*/", PROGRAM),
-    ("user/servers/access/", PROGRAM | {"bearssl"}),
+    ("user/servers/access/", PROGRAM | {"bearssl", "mail"}),
     ("user/servers/fs/", PROGRAM | {"wire", "seal", "hashring", "paxos"}),
     ("user/servers/node/", PROGRAM | {"node"}),
     ("user/servers/*/", PROGRAM | {"wire", "raft"}),
@@ -59,6 +59,8 @@ ROWS = [
 ]
 # Each folder NAME of these components is a module. Its public headers are NAME.h and those that NAME.h includes.
 MODULAR = {"user/servers/names/"}
+# Each of these components is linked into the executable of another one, and may include that one's headers with "".
+LINKED_INTO = {"user/servers/mail/": "user/servers/access/"}
 INCLUDE = re.compile(r'^\s*#\s*include\s*([<"])([^>"]+)[>"]')
 
 
@@ -110,6 +112,8 @@ def quoted_fault(top, path, name, component, allowed):
             if candidate.startswith("abi/") and candidate.endswith(".def") and "abi" in allowed:
                 return None
             return f'"{name}" belongs to {component_of(candidate)[0] or os.path.dirname(candidate)}, not to {component}'
+    if component in LINKED_INTO and ".." not in name and os.path.exists(os.path.join(top, LINKED_INTO[component], name)):
+        return None
     return None if name.endswith((".def", ".inc")) else f'"{name}" is no file of {component}; others\' headers go into <>'
 
 

@@ -117,6 +117,19 @@ def test_a_module_keeps_its_private_headers(tree: pathlib.Path, source: str, hea
     assert is_allowed or f"{source}:1: user/servers/names/pipes/private.h is private" in text
 
 
+@pytest.mark.parametrize("source, header, is_allowed", [
+    ("mail/queue.c", '"access.h"', True), ("node/main.c", '"access.h"', False), ("access/main.c", '"../mail/queue.h"', False),
+    ("access/main.c", "<mail/sender.h>", True), ("node/main.c", "<mail/sender.h>", False)])
+def test_only_mail_and_access_share_headers(tree: pathlib.Path, source: str, header: str, is_allowed: bool) -> None:
+    for name, content in {"access/access.h": "", "mail/queue.h": "", source: f"#include {header}\n"}.items():
+        path = tree / "user/servers" / name
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_text(content)
+    status, text = run(tree, "includes")
+    assert status == (0 if is_allowed else 1)
+    assert is_allowed or f"{source}:1:" in text
+
+
 def test_kernel_may_not_include_its_cluster(tree):
     (tree / "kernel/other.c").write_text('#include "cluster/inner.h"\n')
     status, text = run(tree, "includes")

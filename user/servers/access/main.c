@@ -1,6 +1,6 @@
 /* Chooses the part of bin/access that this process runs. */
 #include "access.h"
-#include "mail/sender.h"
+#include <mail/sender.h>
 
 #include <string.h>
 

@@ -1,7 +1,7 @@
 /* Mail about jobs: what a specification asks for, and the *notices* that wait to be sent.
  *
  * A notice is one event of a job for one recipient. The scheduler stores it under MAIL_QUEUE_PREFIX, and the sender
- * (user/servers/access/mail) deletes it once the relay has taken it. Nobody changes a notice. */
+ * (user/servers/mail) deletes it once the relay has taken it. Nobody changes a notice. */
 #pragma once
 
 #include <sched/outcome.h>

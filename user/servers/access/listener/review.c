@@ -5,7 +5,7 @@
 #include "review.h"
 #include "access.h"
 #include "credentials/credentials.h"
-#include "mail/sender.h"
+#include <mail/sender.h>
 
 #include <idl/cluster.h>
 #include <os/syscall.h>

@@ -5,13 +5,13 @@
  * duplicate, and so do two senders during a change of the leader. Nothing else needs them to exclude each other.
  *
  * The sender is part of /bin/access, so that the image holds OpenSSL once. */
-#include "sender.h"
 #include "access.h"
 #include "listener/review.h"
 #include "message.h"
 #include "outbox.h"
 #include "queue.h"
 #include "smtp.h"
+#include <mail/sender.h>
 
 #include <base/compare.h>
 #include <idl/cluster.h>
