@@ -3,7 +3,9 @@
  * A log with a limit is written in parts, NODE-WRITER.PART. A writer that begins a part removes the job's oldest
  * segments. It spares each node's newest, so no writer's open part is removed and no name is used twice. */
 #include <abi/node_set.h>
+#include <base/time_units.h>
 #include <base/try.h>
+#include <base/vector.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <jobs/store.h>
@@ -81,14 +83,13 @@ int store_sweep_logs(bool (*is_used)(const char *path, void *context), void *con
 
 /* ---- trimming ---- */
 
-struct listing {
-    struct listed {
-        char name[STORE_SEGMENT_BYTES];
-        uint64_t bytes, modified_ns;
-        unsigned long node, part;
-    } * segments;
-    size_t count;
+struct listed {
+    char name[STORE_SEGMENT_BYTES];
+    uint64_t bytes, modified_ns;
+    unsigned long node, part;
 };
+
+typedef VECTOR(struct listed) segment_list;
 
 static unsigned long part_of(const char *name)
 {
@@ -98,7 +99,7 @@ static unsigned long part_of(const char *name)
 
 static int list_segment(const char *path, void *context)
 {
-    struct listing *l = context;
+    segment_list *l = context;
     struct stat status;
     const char *name = strrchr(path, '/') + 1;
     unsigned long node = strtoul(name, NULL, 10);
@@ -106,13 +107,11 @@ static int list_segment(const char *path, void *context)
         return 0;
     if (stat(path, &status) != 0)
         return errno == ENOENT ? 0 : errno;
-    struct listed *segments = realloc(l->segments, (l->count + 1) * sizeof *segments);
-    if (!segments)
+    struct listed *s = VECTOR_ADD(l, realloc);
+    if (!s)
         return ENOMEM;
-    l->segments = segments;
-    struct listed *s = &segments[l->count++];
     *s = (struct listed){.bytes = (uint64_t)status.st_size,
-                         .modified_ns = (uint64_t)status.st_mtim.tv_sec * 1000000000 + (uint64_t)status.st_mtim.tv_nsec,
+                         .modified_ns = (uint64_t)status.st_mtim.tv_sec * NS_PER_S + (uint64_t)status.st_mtim.tv_nsec,
                          .node = node,
                          .part = part_of(name)};
     snprintf(s->name, sizeof s->name, "%s", name);
@@ -141,20 +140,20 @@ static int remove_with_mark(const struct log_writer *w, const char *name)
 /* Leaves space for one more part. */
 static int trim(const struct log_writer *w)
 {
-    struct listing l = {0};
+    segment_list l = {0};
     struct node_set with_newer = {0};
     uint64_t bytes = w->limit_bytes / PARTS;
     int error = store_log_segments(w->job, w->token, list_segment, &l);
     if (l.count)
-        qsort(l.segments, l.count, sizeof l.segments[0], newest_first);
+        qsort(l.at, l.count, sizeof l.at[0], newest_first);
     for (size_t i = 0; i < l.count && !error; i++) {
-        const struct listed *s = &l.segments[i];
+        const struct listed *s = &l.at[i];
         bytes += s->bytes;
         if (bytes > w->limit_bytes && node_set_has(&with_newer, (uint32_t)s->node))
             error = remove_with_mark(w, s->name);
         node_set_add(&with_newer, (uint32_t)s->node);
     }
-    free(l.segments);
+    free(l.at);
     return error;
 }
 

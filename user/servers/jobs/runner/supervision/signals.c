@@ -1,10 +1,9 @@
 /* The signals that a task's owner asks for, and its time limit. */
+#include <base/time_units.h>
 #include <idl/control.h>
 
 #include "runner/moves/direct.h"
 #include "runner/steps/steps.h"
-
-#define NS_PER_MS 1000000ull
 
 /* While steps of srun run, they stand for the children. The others, such as a `tee` behind srun, are spared. */
 static err_t send(const struct task *task, uint32_t number, uint32_t target)
