@@ -40,6 +40,8 @@ struct open_file {
     uint32_t device;          /* enum file_device; 0: not known */
     bool uncommitted;         /* written since the last sync */
     bool lost_input;          /* what was read ahead could not be given back, so its position is wrong */
+    bool owes_error;          /* a call has returned a count in place of `write_error` */
+    err_t write_error;        /* of its last write, if it is a regular file */
     bool short_input;         /* a socket whose last message would have fitted inline */
     bool lacks_rings;         /* a socket whose server rejects SOCKET_MAY_SHARE */
     bool is_large;            /* see direct_read_credit */

@@ -87,6 +87,10 @@ void files_forked(void);
 /* file_closing for every descriptor, after files_commit. Returns the exit status, which is not 0 if data was lost. */
 int files_exiting(int status);
 
+/* --- io.c. For a call that returns a count although its last write has failed. That error may stand for earlier writes
+ * that are lost, so the next write returns it, and leaves no gap. Keeps errno. --- */
+void write_error_defer(int fd);
+
 /* --- write_errors.c. E_OK is ignored. --- */
 /* From now on no error reaches the program. */
 void write_errors_exiting(void);

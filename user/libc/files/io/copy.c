@@ -59,6 +59,8 @@ static ssize_t copy(struct place from, struct place to, size_t bytes)
         if (got <= 0)
             break;
         written = put(to, buffer, (size_t)got);
+        if (written < 0 && done)
+            write_error_defer(to.fd);
         done += written > 0 ? (size_t)written : 0;
     }
     int error = 0;
@@ -178,8 +180,13 @@ static ssize_t move_stream(int from, bool from_pipe, struct place to, size_t byt
     const int error = errno;
     size_t done = written > 0 ? (size_t)written : 0;
     const uint32_t rest = got > 0 ? (uint32_t)((size_t)got - done) : 0;
-    if (rest && (!from_pipe || file_unread(shoal_fd_handle(from), DEADLINE_NEVER, rest, buffer.handle, done, rest)))
+    if (rest && (!from_pipe || file_unread(shoal_fd_handle(from), DEADLINE_NEVER, rest, buffer.handle, done, rest))) {
+        if (written < 0)
+            write_error_defer(to.fd); /* finish_writing must not write on after a loss */
         done += finish_writing(to, (char *)buffer.at + done, rest);
+    }
+    if (done && done < (size_t)got)
+        write_error_defer(to.fd);
     os_memory_destroy(&buffer);
     return done || written >= 0 ? (ssize_t)done : libc_fail(error);
 }

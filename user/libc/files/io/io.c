@@ -219,15 +219,34 @@ static void shield_regular(const struct open_file *file)
 
 uint64_t *shoal_data_bytes;
 
-static void count_data_bytes(struct open_file *file, bool writes, size_t bytes)
+static bool is_in_data(struct open_file *file)
 {
     struct file_attributes attributes;
-    if (file->kind != FILE_REGULAR || !shoal_data_bytes || !bytes)
-        return;
     if (!file->device && handle_attributes(file->handle, DEADLINE_NEVER, &attributes) == E_OK)
         file->device = attributes.device;
-    if (file->device == FILE_DEVICE_DATA)
+    return file->device == FILE_DEVICE_DATA;
+}
+
+static void count_data_bytes(struct open_file *file, bool writes, size_t bytes)
+{
+    if (file->kind == FILE_REGULAR && shoal_data_bytes && bytes && is_in_data(file))
         __atomic_fetch_add(&shoal_data_bytes[writes], bytes, __ATOMIC_RELAXED);
+}
+
+/* Only a refusal for a quota, or one for space outside /data, shows that no earlier write is lost. */
+void write_error_defer(int fd)
+{
+    const int error = errno;
+    struct open_file *file = file_of(fd);
+    if (file) {
+        const err_t err = file->write_error;
+        if (err == E_FULL)
+            file->owes_error = is_in_data(file) || !file->device;
+        else
+            file->owes_error = err && err != E_QUOTA && err != E_TOO_BIG;
+        file_release(file);
+    }
+    errno = error;
 }
 
 /* A signal, a hang-up or an error ends the wait, and the read returns what it has. */
@@ -286,6 +305,10 @@ static ssize_t read_at(int fd, uint64_t offset, void *to, size_t bytes)
 static err_t write_all(struct open_file *file, uint64_t offset, const char *from, size_t bytes, size_t *done)
 {
     err_t err = file->lost_input ? E_IO : E_OK;
+    if (file->owes_error) {
+        file->owes_error = false;
+        err = file->write_error;
+    }
     while (err == E_OK && *done < bytes) {
         uint32_t count = 0;
         err = move_once(file, offset == FILE_OFFSET_OWN ? offset : offset + *done, (char *)from + *done, bytes - *done,
@@ -295,8 +318,9 @@ static err_t write_all(struct open_file *file, uint64_t offset, const char *from
         if (err == E_OK)
             *done += count;
     }
+    file->write_error = E_OK;
     if (err && err != E_ACCESS && err != E_INTERRUPTED && file_kind(file) == FILE_REGULAR)
-        (void)write_error_returned(err);
+        file->write_error = write_error_returned(err);
     err_t not_durable = *done ? file_modified(file) : E_OK;
     if (not_durable)
         *done = 0;
@@ -346,6 +370,8 @@ static ssize_t write_at(int fd, uint64_t offset, const void *from, size_t bytes)
     } while (blocking_end(err));
     if (err == E_PIPE)
         signal_raise_pipe();
+    if (done && err)
+        write_error_defer(fd);
     return done ? (ssize_t)done : io_result(err);
 }
 
