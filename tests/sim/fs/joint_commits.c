@@ -82,8 +82,9 @@ static void start_offer(uint32_t node, uint32_t expected, uint64_t offset, struc
     struct file_attributes attributes;
     struct permits *permits = &openers[node].file->permits;
     permits->whole = PERMIT_WRITE;
-    permits->whole_until = host_now() + PERMIT_TERM;
+    permits->whole_until = host_now() + PERMIT_TIME;
     permits->lease = on(node)->lease.generation;
+    permits->term = arbitration_of(&openers[node].file->inode).term;
     OK(opener_attributes(&openers[node], &attributes));
     OK(opener_write(&openers[node], offset, data, origin));
     openers[node].file->nodes = (struct gathering){expected, expected, HEDGE_DELAY};

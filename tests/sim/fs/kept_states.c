@@ -123,7 +123,10 @@ static void check_restarts(void)
     restart_around(remove_file, RESTART_PATIENCE / 2);
     end_case(false);
     OK(begin_case());
+    world.nodes[HOLDER].lacks_raft = true; /* a server that has ended holds no lease */
+    revoke_lease(HOLDER);
     restart_around(remove_file, 2 * RESTART_PATIENCE);
+    world.nodes[HOLDER].lacks_raft = false;
     EXPECT_ERROR(inode_read(on(WRITER), kept.file->id, &(struct inode){0}), E_GONE);
     kept_state_free(&kept);
 }

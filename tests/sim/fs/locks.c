@@ -26,7 +26,7 @@ void expire_grants(void)
     size_t count = 0;
     EACH (struct holder, holder, holders) {
         const struct node *n = &world.nodes[machine_of(holder->fs->node)];
-        if (n->fs != holder->fs || (n->isolated && host_now() - n->isolated_at > LEASE_LENGTH))
+        if (n->fs != holder->fs || (n->isolated && true_now() - n->isolated_at > LEASE_LENGTH))
             end_grant(holder);
         if (holder->fence)
             ((struct holder *)holders.at)[count++] = *holder;
@@ -135,9 +135,20 @@ err_t host_lock_newest(struct fs *fs, struct lock_name name, uint64_t *fence)
     return E_OK;
 }
 
+err_t host_locks_keep_held(struct fs *fs, const char *kind, struct node_set *nodes)
+{
+    const struct node_set asked = *nodes;
+    TRY(reach_raft(fs));
+    EACH_NODE_OF (node, &asked) {
+        if (!newest_holder(fs_lock_name(kind, 0, node)))
+            node_set_remove(nodes, node);
+    }
+    return E_OK;
+}
+
 void host_lock_await_loss(struct fs *fs, struct grant grant)
 {
     const struct node *n = &world.nodes[machine_of(fs->node)];
-    while (holder_of(grant) || n->isolated || n->unaware)
+    while (holder_of(grant) || n->isolated || n->unaware || n->lacks_raft)
         host_wait(&ended, holder_of(grant) ? DEADLINE_NEVER : host_now() + 5 * POLL);
 }

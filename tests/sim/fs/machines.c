@@ -52,7 +52,7 @@ void host_log_at(struct fs *fs, enum log_severity severity, const char *format, 
     if (!world.trace)
         return;
     va_start(arguments, format);
-    printf("%9.3f node %u: ", (double)host_now() / SECOND, fs->node);
+    printf("%9.3f node %u: ", (double)true_now() / SECOND, fs->node);
     vprintf(format, arguments);
     putchar('\n');
     va_end(arguments);
@@ -75,6 +75,35 @@ static bool reaches(uint32_t from, uint32_t to)
     return on(to) && world.nodes[from].isolated == world.nodes[to].isolated;
 }
 
+static struct sim_link link_between(uint32_t from, uint32_t to)
+{
+    return from <= MACHINES_MAX && to <= MACHINES_MAX ? world.links[from][to] : (struct sim_link){0};
+}
+
+/* As TCP sends a frame again. */
+static uint64_t delay_on(struct sim_link link)
+{
+    enum { RESENDS_MAX = 7 };
+    uint64_t delay = link.delay;
+    for (uint32_t resends = 0; link.loss_percent && resends < RESENDS_MAX && below(100) < link.loss_percent; resends++)
+        delay += 100 * MILLISECOND << resends;
+    return delay;
+}
+
+static void queue_packet(struct packet *packet)
+{
+    struct packet **link = &packets;
+    while (*link && (*link)->arrives_at <= packet->arrives_at)
+        link = &(*link)->next;
+    packet->next = *link;
+    *link = packet;
+}
+
+void cut_link(uint32_t node, uint32_t other, bool is_cut)
+{
+    world.links[node][other].is_cut = world.links[other][node].is_cut = is_cut;
+}
+
 /* Messages can overtake each other, as they can across a reconnection. */
 void host_send(struct fs *fs, struct envelope *envelope)
 {
@@ -83,22 +112,22 @@ void host_send(struct fs *fs, struct envelope *envelope)
     EXPECT(buffer_slice(envelope->body).bytes <= BODY_BYTES_MAX);
     const uint64_t delay = world.delay_of ? world.delay_of(from, envelope) : 0;
     bool is_lost = delay == DEADLINE_NEVER || (world.lost_object && envelope->header.object == world.lost_object);
-    if (is_lost || !reaches(from, to) || below(100) < world.loss_percent) {
+    const struct sim_link link = link_between(from, to);
+    is_lost |= link.is_cut && link.is_quiet;
+    if (is_lost || link.is_cut || !reaches(from, to) || below(100) < world.loss_percent) {
         envelope_free(envelope);
         if (!is_lost && below(20))
             rpc_peer_failed(fs, number_of(to));
         return;
     }
-    uint64_t arrives_at = host_now() + below(below(100) < world.delay_percent ? 400 * MILLISECOND : MILLISECOND);
+    uint64_t arrives_at = true_now() + below(below(100) < world.delay_percent ? 400 * MILLISECOND : MILLISECOND);
     if (world.keeps_order)
-        arrives_at = host_now() + MILLISECOND / 2;
-    arrives_at += delay + larger(world.nodes[to].resumes_at, host_now()) - host_now();
-    struct packet *packet = allocate(sizeof *packet), **link = &packets;
-    while (*link && (*link)->arrives_at <= arrives_at)
-        link = &(*link)->next;
+        arrives_at = true_now() + MILLISECOND / 2;
+    arrives_at += delay + delay_on(link) + larger(world.nodes[to].resumes_at, true_now()) - true_now();
+    struct packet *packet = allocate(sizeof *packet);
     envelope->node = fs->node;
-    *packet = (struct packet){*link, arrives_at, on(to), envelope};
-    *link = packet;
+    *packet = (struct packet){NULL, arrives_at, on(to), envelope};
+    queue_packet(packet);
     host_wake(&packet_sent);
 }
 
@@ -109,8 +138,14 @@ static void network_task(struct fs *unused)
             host_wait(&packet_sent, packets ? packets->arrives_at : DEADLINE_NEVER);
         struct packet *packet = packets;
         packets = packet->next;
-        if (on(machine_of(packet->to->node)) == packet->to)
-            rpc_receive(packet->to, packet->envelope);
+        const struct node *to = &world.nodes[machine_of(packet->to->node)];
+        if (world.stops_clocks && to->resumes_at > true_now()) {
+            packet->arrives_at = to->resumes_at;
+            queue_packet(packet);
+            continue;
+        }
+        if (to->fs == packet->to)
+            deliver(packet->to, packet->envelope);
         release(packet);
     }
 }
@@ -125,6 +160,8 @@ void power_on(uint32_t node)
 {
     world.nodes[node].fs = allocate(sizeof(struct fs));
     fs_init(on(node), number_of(node), world.nodes[node].domain);
+    if (world.stops_clocks)
+        on(node)->started_at -= world.nodes[node].paused_time;
     host_log(on(node), "power on");
     host_spawn(on(node), join_task);
 }
@@ -163,7 +200,7 @@ void isolate(uint32_t node, bool isolated)
 {
     expire_grants();
     world.nodes[node].isolated = isolated;
-    world.nodes[node].isolated_at = host_now();
+    world.nodes[node].isolated_at = true_now();
 }
 
 void start_cluster(uint32_t nodes, uint64_t disk_bytes, bool in_memory)
@@ -181,8 +218,10 @@ err_t host_nodes(struct fs *fs, struct array *node_states)
 {
     pause_for(below(MILLISECOND));
     for (uint32_t node = 1; node <= world.count; node++) {
-        struct node_state state = {number_of(node), reaches(machine_of(fs->node), node), world.nodes[node].drained,
-                                   false, on(node) ? on(node)->incarnation : 0};
+        const struct sim_link link = link_between(node, machine_of(fs->node));
+        const bool is_up = reaches(machine_of(fs->node), node) && !(link.is_cut && !link.is_quiet);
+        struct node_state state = {number_of(node), is_up, world.nodes[node].drained, false,
+                                   on(node) ? on(node)->incarnation : 0};
         array_add(node_states, SLICE_OF(state));
     }
     return E_OK;
@@ -196,7 +235,8 @@ uint32_t host_node_count(struct fs *fs)
 err_t reach_raft(const struct fs *fs)
 {
     pause_for(below(5 * MILLISECOND));
-    return world.nodes[machine_of(fs->node)].isolated ? E_UNKNOWN : E_OK;
+    const struct node *n = &world.nodes[machine_of(fs->node)];
+    return n->isolated || n->lacks_raft ? E_UNKNOWN : E_OK;
 }
 
 err_t host_roster_get(struct fs *fs, struct buffer **roster, uint64_t *revision)

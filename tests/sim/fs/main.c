@@ -117,6 +117,7 @@ static const struct scenario directed[] = {{"fencing", scenario_fencing},
 static const struct scenario named[] = {{"faults", scenario_faults},
                                         {"model", scenario_model},
                                         {"relays", scenario_relays},
+                                        {"terms", scenario_terms},
                                         {"unmirror-full-disk", scenario_unmirror_full_disk},
                                         {"full-roster", scenario_full_roster},
                                         {"clients", scenario_clients},
@@ -161,7 +162,7 @@ void fail(const char *format, ...)
 {
     va_list arguments;
     va_start(arguments, format);
-    fprintf(stderr, "seed %lu at %.3f s: ", seed, (double)host_now() / SECOND);
+    fprintf(stderr, "seed %lu at %.3f s: ", seed, (double)true_now() / SECOND);
     vfprintf(stderr, format, arguments);
     fputc('\n', stderr);
     va_end(arguments);

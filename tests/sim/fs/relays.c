@@ -115,6 +115,8 @@ static void relays_fail(void)
     lost_op = 0;
     deaf_to = ~(1u << ASKER);
     expect_exact_answers();
+    deaf_to = 1u << ASKER | 1u << MERGER | 1u << FORWARDER;
+    expect_exact_answers();
     deaf_to = 0;
     lost_op = RPC_MERGE;
     expect_exact_answers();
@@ -130,7 +132,11 @@ static void silent_server_is_awaited(void)
     EXPECT(is_open(on(ASKER), inodes[1]));
     EXPECT_ERROR(uses_find(on(ASKER), QUERY_USED, 1, SLICE_OF(inodes), &used), E_IO);
     pause_for(RESTART_PATIENCE);
+    EXPECT(is_open(on(ASKER), inodes[1])); /* for as long as it holds its lease */
+    world.nodes[HOLDER].lacks_raft = true;
+    revoke_lease(HOLDER);
     EXPECT(!is_open(on(ASKER), inodes[1]));
+    world.nodes[HOLDER].lacks_raft = false;
     deaf_to = 0;
 }
 

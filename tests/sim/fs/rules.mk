@@ -33,7 +33,7 @@ SIM_TESTS += $(call fs_kept_seeds,faults,567 2258 2741 3254) $(call fs_kept_seed
 SIM_TESTS += $(FS_SIM),--seeds,93 $(FS_FIXTURES:%=$(FS_SIM),--fixture,%) $(FS_SIM),--level,3,--fixture,$(firstword $(FS_FIXTURES)) \
   $(HASHRING_SIM),100
 SIM_TESTS += $(FS_SANITIZED),--seeds,4 $(FS_SIM),--scenario,mixed,--seeds,36
-SIM_TESTS += $(foreach name,relays full-roster clients crowd-of-readers crowd-on-slow-disks crowd-on-slow-network,$(FS_SIM),--scenario,$(name),--seeds,2)
+SIM_TESTS += $(foreach name,terms relays full-roster clients crowd-of-readers crowd-on-slow-disks crowd-on-slow-network,$(FS_SIM),--scenario,$(name),--seeds,2)
 LONG_TESTS_simulators += $(FS_SIM),--scenario,thousand-nodes $(FS_SIM),--numbers,large,--seeds,150 $(HASHRING_SIM)
 LONG_TESTS_simulators += $(FS_SIM),--scenario,mixed,--seed,37,--seeds,1000 $(FS_SANITIZED),--scenario,mixed,--seeds,20
 LONG_TESTS_simulators += $(FS_SIM),--scenario,joint-faults,--seeds,100 $(FS_SANITIZED),--scenario,joint-faults,--seeds,10

@@ -106,19 +106,26 @@ void scenario_full_disk(void)
     EXPECT(fill_with("", large) >= fitted - 1);
 }
 
+/* The answer is then that of a node that opens the file just after the question. */
+static uint64_t hide_open_files(uint32_t from, const struct envelope *e)
+{
+    if (e->header.op == RPC_IS_OPEN)
+        memset(e->body->data, 0, e->body->bytes);
+    return 0;
+}
+
 /* Uploads a chunk, and holds its commit back while the collector runs. */
-static err_t commit_after_collection(struct slice data, bool isolated)
+static err_t commit_after_collection(struct slice data, bool is_hidden)
 {
     struct opener o;
     OK(opener_open(on(3), "file", OPEN_WRITE | OPEN_CREATE, 0644, NO_FENCE, &o));
     OK(opener_write(&o, 0, data, NO_ORIGIN));
     mutex_lock(&o.file->mutex);
     pause_for(SECOND);
-    isolate(3, isolated);
+    world.delay_of = is_hidden ? hide_open_files : NULL;
     OK(sweep_everywhere(on(1), FS_REPAIR));
     pause_for(40 * SECOND);
-    world.nodes[3].isolated_at = host_now(); /* keeps its lease, so that only the generation stops the commit */
-    isolate(3, false);
+    world.delay_of = NULL;
     mutex_unlock(&o.file->mutex);
     return opener_close(&o);
 }

@@ -77,11 +77,20 @@ struct node {
     struct disk disk, more[DRIVES_MAX - 1];
     uint32_t more_count;
     bool isolated, drained;
-    bool unaware; /* it is not told when its grants end */
+    bool unaware;    /* it is not told when its grants end */
+    bool lacks_raft; /* its calls to Raft fail, and it is not told when its grants end */
     bool doomed;
     uint64_t isolated_at;
     uint64_t resumes_at, paused_time; /* see pause_node */
     const char *domain;
+};
+
+/* One direction between two machines. */
+struct sim_link {
+    bool is_cut;
+    bool is_quiet;         /* neither side notices that */
+    uint32_t loss_percent; /* of its frames, each of which is sent again after a time that doubles */
+    uint64_t delay;
 };
 
 struct world {
@@ -90,8 +99,10 @@ struct world {
     const uint32_t *numbers; /* MACHINES_MAX rising ones. NULL: 1, 2, 3 and so on */
     bool seems_large;        /* the servers are told of so many nodes that they work as in a large cluster */
     uint32_t loss_percent, delay_percent;
-    uint64_t lost_object; /* not 0: no message about it reaches another node */
-    bool keeps_order;     /* what is sent together arrives together, as on one connection */
+    struct sim_link links[MACHINES_MAX + 1][MACHINES_MAX + 1]; /* from, to */
+    bool stops_clocks;                                         /* host_now stops in the tasks of a paused node */
+    uint64_t lost_object;                                      /* not 0: no message about it reaches another node */
+    bool keeps_order; /* what is sent together arrives together, as on one connection */
     uint64_t flushes, transfers, messages, reports;
     uint64_t files;        /* of the scale scenario; 0: it does not run */
     uint64_t server_bytes; /* of memory; small by default, so that the caches evict */
@@ -123,6 +134,8 @@ void run_tasks(uint64_t seed, void (*first)(struct fs *));
 void end_tasks_of(const struct fs *fs);
 /* Its tasks and its monotonic clock stop, and messages to it wait. */
 void pause_node(uint32_t node, uint64_t duration);
+uint64_t true_now(void);                                /* as host_now in a task of no node */
+void deliver(struct fs *fs, struct envelope *envelope); /* as rpc_receive, with the clock of that server */
 uint64_t below(uint64_t limit);
 
 /* machines.c */
@@ -131,6 +144,7 @@ void power_on(uint32_t node);
 void power_off(uint32_t node);
 void cut_power_soon(uint32_t node); /* for the node's own tasks */
 void isolate(uint32_t node, bool isolated);
+void cut_link(uint32_t node, uint32_t other, bool is_cut); /* in both directions */
 struct fs *on(uint32_t node);
 uint32_t number_of(uint32_t node);
 uint32_t machine_of(uint32_t number);
@@ -211,6 +225,7 @@ void scenario_backup_with_holes(void);
 void scenario_open_files(void);
 void scenario_shared_writes(void);
 void scenario_write_order(void);
+void scenario_terms(void);
 void scenario_joint_commits(void);
 void scenario_joint_faults(void);
 

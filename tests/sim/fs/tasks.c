@@ -34,9 +34,27 @@ uint64_t host_memory_bytes(void)
     return world.server_bytes;
 }
 
-uint64_t host_now(void)
+static uint64_t clock_lag(const struct fs *fs)
+{
+    return world.stops_clocks && fs ? world.nodes[machine_of(fs->node)].paused_time : 0;
+}
+
+uint64_t true_now(void)
 {
     return now;
+}
+
+uint64_t host_now(void)
+{
+    return now - clock_lag(current ? current->fs : NULL);
+}
+
+void deliver(struct fs *fs, struct envelope *envelope)
+{
+    struct fs *own = current->fs;
+    current->fs = fs;
+    rpc_receive(fs, envelope);
+    current->fs = own;
 }
 
 uint64_t host_calendar_time(void)
@@ -48,12 +66,6 @@ struct host_clocks host_clocks(struct fs *fs)
 {
     return (struct host_clocks){now - world.nodes[machine_of(fs->node)].paused_time,
                                 (now + machine_of(fs->node) * SECOND / 7) / SECOND};
-}
-
-void pause_node(uint32_t node, uint64_t duration)
-{
-    world.nodes[node].resumes_at = larger(world.nodes[node].resumes_at, now) + duration;
-    world.nodes[node].paused_time += duration;
 }
 
 void host_copy(void *to, struct slice from)
@@ -124,6 +136,15 @@ static void set_wake_time(uint32_t index, uint64_t time)
     wake_times[index] = time;
     for (uint32_t match = (leaves + index) / 2; match; match /= 2)
         play(match);
+}
+
+void pause_node(uint32_t node, uint64_t duration)
+{
+    world.nodes[node].resumes_at = larger(world.nodes[node].resumes_at, now) + duration;
+    world.nodes[node].paused_time += duration;
+    for (uint32_t i = 0; world.stops_clocks && i < sleeper_count; i++)
+        if (sleepers[i]->fs && sleepers[i]->fs == on(node) && wake_times[i] != DEADLINE_NEVER)
+            set_wake_time(i, wake_times[i] + duration);
 }
 
 static void grow_tournament(void)
@@ -215,7 +236,7 @@ void host_spawn(struct fs *fs, void (*run)(struct fs *))
 void host_wait(struct event *event, uint64_t deadline)
 {
     event->waiters++;
-    add_sleeper(current, event, deadline);
+    add_sleeper(current, event, deadline == DEADLINE_NEVER ? deadline : deadline + clock_lag(current->fs));
     run_next_task();
 }
 

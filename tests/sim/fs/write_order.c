@@ -330,16 +330,15 @@ static void writer_is_lost(void)
 }
 
 /* Node 2 answers no recall while its commit waits for the stores. */
-static void writer_is_slow(void)
+static void writer_is_slow(uint64_t stall)
 {
     begin_case();
     write_on(2, 0, "older");
-    stalled_until = host_now() + PATIENCE * 3 / 4;
-    const err_t err = opener_write(&openers[3], 0, text("newer"), NO_ORIGIN);
-    EXPECT(err == E_IO || (!err && !openers[2].file->commit_at));
-    (void)opener_sync(&openers[2]);
-    write_on(3, 0, "later");
-    end_case(text("later"));
+    stalled_until = host_now() + stall;
+    write_on(3, 0, "newer");
+    const err_t err = opener_sync(&openers[2]);
+    EXPECT(!err || (err == E_IO && stall > RECALL_PATIENCE));
+    end_case(text("newer"));
 }
 
 static err_t describe_by_path(struct opener *o)
@@ -348,18 +347,21 @@ static err_t describe_by_path(struct opener *o)
     return path_describe(o->file->fs, "file", &attributes);
 }
 
-/* The call must not succeed while node 2 can still commit an earlier write. */
+/* After the call, node 2's earlier write has taken effect, or never will. */
 static void call_needs_slow_writer(err_t (*call)(struct opener *o))
 {
+    struct array seen = {0};
     begin_case();
     write_on(2, 0, "older");
     stalled_until = host_now() + 3 * PATIENCE;
-    const err_t err = call(&openers[3]);
-    EXPECT(err == E_IO || (!err && !openers[2].file->commit_at));
+    OK(call(&openers[3]));
+    OK(read_file(on(1), "file", &seen));
     while (host_now() < stalled_until)
         pause_for(SECOND);
-    (void)opener_sync(&openers[2]);
+    EXPECT(opener_sync(&openers[2]) == E_IO || seen.bytes);
     await_health(on(1));
+    expect_file(on(1), "file", array_slice(&seen));
+    array_free(&seen);
     write_on(3, 0, "later");
     end_case(text("later"));
 }
@@ -395,7 +397,7 @@ static void file_of_earlier_level(void)
     OK(opener_sync(&openers[2]));
     EXPECT(!requests && !openers[2].file->inode.arbiter.bytes);
     world.level = TABLES_LEVEL_NOW;
-    pause_for(PERMIT_TERM);
+    pause_for(PERMIT_TIME);
     write_on(2, 0, "older");
     write_on(3, 0, "newer");
     OK(opener_sync(&openers[3]));
@@ -423,7 +425,8 @@ void scenario_write_order(void)
     arbiter_is_lost(true);
     arbiter_is_lost(false);
     writer_is_lost();
-    writer_is_slow();
+    writer_is_slow(RECALL_PATIENCE / 2);
+    writer_is_slow(PATIENCE * 3 / 4);
     call_needs_slow_writer(set_time);
     call_needs_slow_writer(describe_by_path);
     arbiter_is_out_of_reach();

@@ -117,6 +117,11 @@ struct fs {
         size_t offered_bytes; /* the memory of the offers that they hold */
         struct arbiter_name as_arbiter;
         struct permit_table *permit_tables[PERMIT_BUCKETS], *tables_without_task;
+        uint64_t tidy_at; /* those tables, or later. DEADLINE_NEVER: a task is doing it */
+        struct {
+            bool have_ended;    /* see rule 5 in files/order/terms.h */
+            uint64_t recall_at; /* or later. DEADLINE_NEVER: a task is doing it */
+        } earlier_runs;
         struct event dirtied;
         uint64_t mappings, pinned_blocks;
         bool is_tending, is_following; /* the mappings */

@@ -7,6 +7,7 @@
 #include "buffer.h"
 
 #include <abi/log_severity.h>
+#include <abi/node_set.h>
 
 #define MILLISECOND 1000000ull
 #define SECOND      (1000 * MILLISECOND)
@@ -156,4 +157,6 @@ uint64_t host_locks_max(struct fs *fs); /* that this server may hold or wait for
 void host_unlock(struct fs *fs, struct lock_name name, struct grant grant);
 /* Linearizable. The fence of the lock's newest grant; 0 if nobody holds it. */
 err_t host_lock_newest(struct fs *fs, struct lock_name name, uint64_t *fence);
+/* Linearizable. Keeps those of the nodes whose lock fs_lock_name(kind, 0, node) is held. */
+err_t host_locks_keep_held(struct fs *fs, const char *kind, struct node_set *nodes);
 void host_lock_await_loss(struct fs *fs, struct grant grant);

@@ -39,7 +39,8 @@ enum rpc_op {
     RPC_HAND_OVER = 9, /* struct handover -> nothing; see quorum/handover.c */
     RPC_OFFER = 10,    /* struct offer_part -> struct offer_verdict; see files/joint/joint.h */
     RPC_PERMIT = 11,   /* struct permit_request -> struct permit_reply; see files/order/permits.h */
-    RPC_RECALL_PERMITS = 12, /* nothing -> nothing, once the writes to `object` are committed */
+    RPC_RECALL_PERMITS = 12, /* nothing -> nothing, once the writes to `object` are committed. See also
+                              * RECALL_OF_EARLIER_RUNS */
     RPC_MERGE = 13,          /* struct relayed_question, items -> nodes, items; see quorum/broadcast.h */
     RPC_FORWARD = 14,        /* the same */
     RPC_QUEUE = 15,          /* nothing -> nothing, at the front of the queue for `object`; see quorum/queues.h. Or, not

@@ -77,4 +77,5 @@
 #define LEVEL_KNOWN_PATHS      8u /* a task in an image opens files through a shared table, also after a move */
 #define LEVEL_PARTITION_GROUPS 8u /* a partition lists groups */
 
-/* Not yet released: level 9. */
+/* Not yet released. */
+#define LEVEL_WRITE_TERMS 9u /* every file server obeys the term in an inode */

@@ -34,6 +34,7 @@ static void replace_inode(struct file *file, const struct inode *inode)
         file->foreign_edits++;
     if (!inode_has_contents_of(&file->inode, inode))
         file->overtaken++;
+    permits_note_inode(file, inode);
     value_drop(file->inode.value);
     file->inode = *inode;
 }
@@ -101,7 +102,7 @@ void file_put(struct file *file)
     *link = file->next;
     permits_close(file);
     value_drop(file->inode.value);
-    ASSERT(!file->grants.bytes && !file->blocks.bytes && !file->promise.opener);
+    ASSERT(!file->grants.bytes && !file->blocks.bytes && !file->promise.opener && !file->outcome);
     array_free(&file->locks);
     array_free(&file->grants);
     array_free(&file->uses);

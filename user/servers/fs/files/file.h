@@ -46,6 +46,12 @@ struct allocation {
     uint64_t modified_ns; /* the file's time, if only its steps have changed the file */
 };
 
+/* What becomes of one batch of buffered writes. The file and each opener that has written to it hold a reference. */
+struct outcome {
+    uint32_t refs;
+    err_t loss; /* not E_OK: they were dropped */
+};
+
 struct file_grant {
     struct grant grant;
     bool is_flock;
@@ -73,7 +79,8 @@ struct file {
     uint64_t swapping_bytes; /* of growth that a swap in flight may have shown to the stores */
     struct promise promise;
     struct allocation allocation;
-    struct origin origin; /* of the uncommitted writes */
+    struct origin origin;    /* of the uncommitted writes */
+    struct outcome *outcome; /* of them; NULL if there are none */
     struct uploads uploads;
     bool uploaded;
     uint32_t upload_generation; /* of the first uploaded block */
@@ -159,9 +166,11 @@ void blocks_clear(struct file *file, bool delete_uploaded); /* pinned pages stay
 /* manifest.c. Completes change->inode, which then borrows from `scratch`. */
 err_t manifest_build(struct file *file, struct tree_change *change, struct array *scratch);
 
-/* commit.c. `offset` FILE_OFFSET_OWN appends. */
+/* commit.c. `offset` FILE_OFFSET_OWN appends. It also fails if it has to commit earlier writes, and they are lost. */
 err_t file_buffer_write(struct file *file, uint64_t offset, struct slice data, struct origin origin);
-err_t file_commit(struct file *file); /* the writes */
+err_t file_commit(struct file *file);            /* the writes */
+void file_drop_fenced_writes(struct file *file); /* if it is known that they cannot be committed */
+void outcome_drop(struct outcome *outcome);      /* accepts NULL */
 /* Without the mutex. For a sync: waits for the other syncs that are likely to share its commit, or for that commit. */
 void file_gather_syncs(struct file *file);
 /* For a combiner's copy of a file, which has the blocks of the offers. Makes one attempt. */

@@ -53,7 +53,8 @@ struct writer {
 struct origin {
     struct fence fence;
     struct writer writer;
-    uint64_t clears_set_ids; /* a boolean without padding, since origins are compared as bytes */
+    uint32_t clears_set_ids; /* a boolean without padding, since origins are compared as bytes */
+    uint32_t term;           /* of its permit; see order/terms.h */
 };
 
 /* Only one task has changed the inode since the record that has this token; see journal/contents.c. */
@@ -88,7 +89,7 @@ struct inode {
             };
             struct slice tenure, lock_count; /* from LEVEL_RECOVERY on */
             struct slice xattrs;             /* a set of abi/xattr.h, from LEVEL_XATTRS on */
-            struct slice arbiter;            /* see order/permits.h; from LEVEL_WRITE_PERMITS on */
+            struct slice arbiter;            /* see order/terms.h; from LEVEL_WRITE_PERMITS on */
             struct slice receipts;           /* see joint/joint.h; from LEVEL_JOINT_COMMITS on */
         };
         struct slice parts[11];

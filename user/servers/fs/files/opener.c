@@ -25,6 +25,7 @@ struct change_request {
     struct writer writer;
     struct claim_attempts claims;
     uint32_t lease;
+    uint32_t term;   /* in which other nodes have committed their writes, or NO_TERM */
     bool is_current; /* the file's inode was read during this request */
 };
 
@@ -56,6 +57,37 @@ static err_t check_access(const struct opener *o, uint32_t needed)
     return o->flags & needed ? E_OK : E_ACCESS;
 }
 
+static void set_outcome(struct opener *o, struct outcome *outcome)
+{
+    if (outcome)
+        outcome->refs++;
+    outcome_drop(o->outcome);
+    o->outcome = outcome;
+}
+
+/* The caller holds the mutex. For a call that changes no data. */
+static err_t untold_loss(struct opener *o)
+{
+    if (!o->outcome)
+        return E_OK;
+    file_drop_fenced_writes(o->file);
+    const err_t loss = o->outcome->loss;
+    if (loss)
+        set_outcome(o, NULL);
+    return loss;
+}
+
+/* The caller holds the mutex. */
+static err_t untold_failure(struct opener *o, uint32_t *told)
+{
+    file_drop_fenced_writes(o->file);
+    if (*told == o->file->failures)
+        return E_OK;
+    *told = o->file->failures;
+    (void)untold_loss(o);
+    return o->file->last_failure;
+}
+
 static struct permit_range range_of(uint64_t offset, uint64_t bytes)
 {
     ASSERT(bytes > 0);
@@ -80,19 +112,32 @@ static err_t enter_to_write(struct opener *o, uint64_t offset, uint64_t bytes, s
         const bool appends = is_append(o, offset);
         TRY(permit_begin(o->file, appends ? PERMIT_APPEND : PERMIT_WRITE, range_of(at, bytes), permit));
         enter(o);
-        if (appends == is_append(o, offset) && (appends || at == offset_of(o, offset)))
+        const bool is_in_place = appends == is_append(o, offset) && (appends || at == offset_of(o, offset));
+        if (is_in_place && !term_has_ended(&o->file->inode, permit->term))
             return E_OK;
         permit_end(o->file, *permit);
         leave(o, E_OK);
     }
 }
 
-err_t opener_enter_to_change(struct opener *o, uint64_t offset, uint64_t bytes)
+err_t opener_change_bytes(struct opener *o, struct permit_range range, struct origin origin,
+                          err_t (*change)(struct opener *, struct origin, void *), void *context)
 {
-    struct permit permit;
-    TRY(enter_to_write(o, offset, bytes, &permit));
-    permit_end(o->file, permit);
-    return E_OK;
+    err_t err;
+    origin.clears_set_ids = o->user != OWNER_ADMIN;
+    do {
+        struct permit permit;
+        TRY(permit_begin(o->file, PERMIT_WRITE, range, &permit));
+        permit_end(enter(o), permit);
+        origin.term = permit.term;
+        err = untold_failure(o, &o->failures_told_to_write);
+        if (!err)
+            err = change(o, origin, context);
+        if (err && err != TERM_ENDED)
+            (void)untold_failure(o, &o->failures_told_to_write);
+        leave(o, err);
+    } while (err == TERM_ENDED);
+    return err;
 }
 
 /* A read that meets the end of the file depends on all writes beyond it. */
@@ -105,9 +150,10 @@ static struct permit_range range_of_read(const struct opener *o, uint64_t offset
 
 static err_t enter_and_follow(const struct opener *o)
 {
-    if (o->flags & OPEN_DIRECT)
-        return file_refresh(enter(o));
-    return file_follow(enter(o));
+    struct file *file = enter(o);
+    TRY(o->flags & OPEN_DIRECT ? file_refresh(file) : file_follow(file));
+    file_drop_fenced_writes(file);
+    return E_OK;
 }
 
 /* A program's close returns before opener_close begins, so a writer also counts for the node's other openers. */
@@ -131,7 +177,7 @@ err_t opener_enter_to_read(const struct opener *o, uint64_t offset, uint64_t byt
         permit_end(o->file, permit);
         TRY(enter_and_follow(o));
         const struct permit_range needed = range_of_read(o, offset, bytes);
-        if (asked.first <= needed.first && needed.last <= asked.last)
+        if (asked.first <= needed.first && needed.last <= asked.last && !term_has_ended(&o->file->inode, permit.term))
             return E_OK;
         leave(o, E_OK);
     }
@@ -140,7 +186,8 @@ err_t opener_enter_to_read(const struct opener *o, uint64_t offset, uint64_t byt
 /* Programs that append ask for the size when they open the file, and must not hold each other up for that. */
 static err_t enter_for_size(struct opener *o)
 {
-    return opener_enter_to_read(o, FILE_BYTES_MAX, o->flags & OPEN_APPEND ? 0 : 1);
+    TRY(opener_enter_to_read(o, FILE_BYTES_MAX, o->flags & OPEN_APPEND ? 0 : 1));
+    return untold_loss(o);
 }
 
 struct opener opener_of_file(struct file *file, uint32_t flags, uint32_t user, uint64_t task)
@@ -171,7 +218,12 @@ err_t opener_open(struct fs *fs, const struct caller *caller, const char *path, 
     TRY(path_open(fs, caller, path, flags, mode, &inode, &is_new));
     struct file *file = file_acquire(fs, &inode);
     value_drop(inode.value);
-    file->permits.arbiter_until = larger(file->permits.arbiter_until, began_at + PERMIT_TERM);
+    file->permits.arbiter_until = larger(file->permits.arbiter_until, began_at + PERMIT_TIME);
+    if (file->commit_at) { /* writes that are lost already do not concern the new opener */
+        mutex_lock(&file->mutex);
+        file_drop_fenced_writes(file);
+        mutex_unlock(&file->mutex);
+    }
     const bool truncates = flags & OPEN_TRUNCATE && !is_new && inode.fields.header.type == FILE_REGULAR;
     *o = opener_of_file(file, flags | (truncates ? OPEN_WRITE : 0), caller->user, caller->writer.task);
     err_t err = E_OK;
@@ -188,24 +240,27 @@ err_t opener_open(struct fs *fs, const struct caller *caller, const char *path, 
     return err;
 }
 
-/* Has other nodes commit their earlier writes. */
-static err_t await_other_writers(struct file *file)
+/* Has other nodes commit their earlier writes, provided that `term` is still the file's. */
+static err_t await_other_writers(struct file *file, uint32_t *term)
 {
     struct permit permit;
     if (!file->inode.arbiter.bytes)
         return E_OK;
     TRY(permit_begin(file, PERMIT_READ, WHOLE_RANGE, &permit));
     permit_end(file, permit);
+    *term = permit.term;
     return E_OK;
 }
 
 err_t opener_close(struct opener *o)
 {
     err_t err = E_OK;
+    uint32_t term;
     if (o->flags & OPEN_WRITE)
         err = opener_sync(o);
+    set_outcome(o, NULL);
     if (!err && o->is_writer) /* ranks close a file without waiting for each other, and may then open it for reading */
-        (void)await_other_writers(o->file); /* the writers of the other nodes learn of a failure */
+        (void)await_other_writers(o->file, &term); /* the writers of the other nodes learn of a failure */
     ASSERT(o->file->permits.writers >= o->is_writer);
     if (o->is_writer)
         o->file->permits.writers--;
@@ -252,6 +307,8 @@ err_t opener_read_shared(struct opener *o, uint64_t offset, void *to, uint32_t b
     err_t err = opener_enter_to_read(o, offset, bytes);
     if (file->appended.bytes)
         file_commit(file);
+    if (!err)
+        err = untold_loss(o);
     struct read_request r = {offset_of(o, offset), to, bytes, 0, NULL};
     if (!err)
         err = file_retry(file, try_read, &r);
@@ -277,13 +334,6 @@ err_t opener_read(struct opener *o, uint64_t offset, void *to, uint32_t bytes, u
     buffer_drop(chunk);
     *count = (uint32_t)data.bytes;
     return err;
-}
-
-static err_t untold_failure(const struct file *file, uint32_t *told)
-{
-    bool untold = *told != file->failures;
-    *told = file->failures;
-    return untold ? file->last_failure : E_OK;
 }
 
 static err_t admit(struct opener *o, uint64_t offset, size_t bytes)
@@ -312,16 +362,19 @@ static err_t write_entered(struct opener *o, uint64_t offset, struct slice data,
     bool own = offset == FILE_OFFSET_OWN, appends = is_append(o, offset);
     const uint64_t at = own && !appends ? o->position : offset;
     origin.clears_set_ids = o->user != OWNER_ADMIN;
-    err_t err = untold_failure(file, &o->failures_told_to_write);
+    origin.term = permit.term;
+    err_t err = untold_failure(o, &o->failures_told_to_write);
     if (!err)
         err = file_buffer_write(file, at, data, origin);
+    if (!err && o->outcome != file->outcome)
+        set_outcome(o, file->outcome);
     if (!err && file->mapping)
         mapping_written(file, appends ? file_size(file, &file->inode) - data.bytes : at, data);
     const bool may_buffer = permit_end(file, permit);
     if (!err && (o->flags & OPEN_DIRECT || !may_buffer))
         err = file_commit(file);
     if (err)
-        o->failures_told_to_write = file->failures;
+        (void)untold_failure(o, &o->failures_told_to_write);
     else if (own)
         o->position = appends ? file_size(file, &file->inode) : o->position + data.bytes;
     return err;
@@ -336,8 +389,10 @@ err_t opener_write(struct opener *o, uint64_t offset, struct slice data, struct 
     const err_t refusal = admit(o, offset, data.bytes);
     if (refusal)
         TRY(journal_give_way(o->file->fs, origin.writer) ? admit(o, offset, data.bytes) : refusal);
-    if (!data.bytes)
-        return leave(o, untold_failure(enter(o), &o->failures_told_to_write));
+    if (!data.bytes) {
+        enter(o);
+        return leave(o, untold_failure(o, &o->failures_told_to_write));
+    }
     TRY(enter_to_write(o, offset, data.bytes, &permit));
     return leave(o, write_entered(o, offset, data, origin, permit));
 }
@@ -352,6 +407,8 @@ err_t opener_seek(struct opener *o, int64_t offset, uint32_t whence)
         base = file_size(file, &file->inode);
     } else {
         enter(o);
+        if (!err)
+            err = untold_loss(o);
         base = whence == FROM_POSITION ? o->position : 0;
     }
     if (!err && base + (uint64_t)offset > INT64_MAX)
@@ -361,14 +418,17 @@ err_t opener_seek(struct opener *o, int64_t offset, uint32_t whence)
     return leave(o, err);
 }
 
+static err_t resize(struct opener *o, struct origin origin, void *bytes)
+{
+    return file_resize(o->file, *(const uint64_t *)bytes, origin);
+}
+
 err_t opener_truncate(struct opener *o, uint64_t bytes, struct origin origin)
 {
     TRY(check_access(o, OPEN_WRITE));
     if (bytes > FILE_BYTES_MAX)
         return E_TOO_BIG;
-    origin.clears_set_ids = o->user != OWNER_ADMIN;
-    TRY(opener_enter_to_change(o, bytes, UINT64_MAX));
-    return leave(o, file_resize(o->file, bytes, origin));
+    return opener_change_bytes(o, (struct permit_range){bytes, UINT64_MAX}, origin, resize, &bytes);
 }
 
 /* Another sync may commit the writes. Those that follow them are not this one's concern. */
@@ -380,8 +440,8 @@ err_t opener_sync(struct opener *o)
     if (enter(o)->batches == batches)
         file_commit(o->file);
     const err_t of_stores = file_commit_stores(o->file);
+    const err_t of_writes = untold_failure(o, &o->failures_told_to_sync);
     o->failures_told_to_write = o->file->failures;
-    const err_t of_writes = untold_failure(o->file, &o->failures_told_to_sync);
     return leave(o, of_writes ? of_writes : of_stores);
 }
 
@@ -432,12 +492,21 @@ static err_t describe_in_order(struct file *file, struct file_attributes *attrib
     return err;
 }
 
+/* Whether another node may have writes that the file must show, or this node writes that it must not. */
+static bool needs_opener(const struct file *file, const struct inode *current)
+{
+    if (file->commit_at && (file->lease != file->fs->lease.generation || term_has_ended(current, file->origin.term)))
+        return true;
+    return file->permits.writers &&
+           (!permits_has_whole(file, PERMIT_READ) || term_has_ended(current, file->permits.term));
+}
+
 err_t path_describe(struct fs *fs, const struct caller *caller, const char *path, struct file_attributes *attributes)
 {
     struct inode inode;
     TRY(path_lookup(fs, caller, path, &inode));
     const struct file *file = file_find(fs, inode.value->id);
-    if (file && file->permits.writers && !permits_has_whole(file, PERMIT_READ)) {
+    if (file && needs_opener(file, &inode)) {
         struct file *written = file_acquire(fs, &inode);
         value_drop(inode.value);
         return describe_in_order(written, attributes);
@@ -460,6 +529,8 @@ static err_t try_change(struct file *file, void *context)
 {
     struct change_request *r = context;
     struct inode next = file->inode;
+    if (term_has_ended(&next, r->term))
+        return TERM_ENDED;
     TRY(inode_change(&next, &r->change));
     if (!is_needless(file->inode.fields, &next.fields) || r->writer.undone_token) {
         TRY(journal_contents(file, &next, false, r->writer, &r->claims));
@@ -470,6 +541,19 @@ static err_t try_change(struct file *file, void *context)
     return was_current ? E_OK : E_CONFLICT;
 }
 
+/* The caller holds the mutex. */
+static err_t change_entered(struct opener *o, struct change_request *r)
+{
+    struct file *file = o->file;
+    TRY(untold_loss(o));
+    if (r->term != NO_TERM && file->origin.term != r->term) /* the commit would not check this term */
+        file_commit(file);
+    if (file_commit_and_change(file, &r->change, r->writer))
+        return E_OK;
+    TRY(untold_loss(o));
+    return file_retry(file, try_change, r);
+}
+
 static err_t change(struct opener *o, uint32_t which, const struct file_attributes *values, struct writer writer,
                     const struct file_ids *ids, bool is_current)
 {
@@ -477,12 +561,18 @@ static err_t change(struct opener *o, uint32_t which, const struct file_attribut
         {o->user, which, values, ids}, writer, .lease = o->file->fs->lease.generation, .is_current = is_current};
     if (o->file->inode.value->snapshot)
         return E_READ_ONLY;
-    if (which & CHANGE_MODIFIED && o->file->permits.writers)
-        TRY(await_other_writers(o->file));
     if (o->is_limited && which & CHANGE_GROUP)
         TRY(leave(o, quota_admit_change(enter(o), &r.change)));
-    struct file *file = enter(o);
-    TRY(leave(o, file_commit_and_change(file, &r.change, writer) ? E_OK : file_retry(file, try_change, &r)));
+    struct file *file = o->file;
+    err_t err;
+    do {
+        if (which & CHANGE_MODIFIED && file->permits.writers)
+            TRY(await_other_writers(file, &r.term));
+        enter(o);
+        err = leave(o, change_entered(o, &r));
+        r.term = NO_TERM;
+    } while (err == TERM_ENDED);
+    TRY(err);
     if (file->fs->observer)
         file->fs->observer->attributes_changed(file, which);
     return E_OK;
@@ -555,6 +645,10 @@ err_t opener_lock(struct opener *o, struct range_lock *lock, enum lock_call call
         return leave(o, locks_test(enter(o), lock, task));
     if (lock->type != FILE_UNLOCKED && o->retirements != o->file->retirements)
         return E_STALE_FENCE;
+    if (lock->type != FILE_UNLOCKED && o->outcome) {
+        enter(o);
+        TRY(leave(o, untold_loss(o)));
+    }
     if (lock->type != FILE_UNLOCKED)
         uses_add(o->file, o->id, task);
     if (lock->owner != FILE_LOCK_FLOCK)

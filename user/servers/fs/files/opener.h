@@ -1,7 +1,8 @@
 /* An open file description: the operations of file.msg. `offset` may be FILE_OFFSET_OWN.
  *   - All functions block. Each takes the file's mutex itself, except while a flock waits in its queue.
  *   - A write is buffered, and its commit may fail later. Each opener learns of that from its next write, and from its
- *     next sync or close even if a write has reported it. */
+ *     next sync or close even if a write has reported it. Truncating and allocating count as writes.
+ *   - An opener whose own writes are lost also learns of it from its next call of any other kind, except an unlock. */
 #pragma once
 
 #include "files/file.h"
@@ -18,13 +19,14 @@ struct opener {
     uint64_t id, position;
     uint32_t flags; /* enum open_flags */
     uint32_t failures_told_to_write, failures_told_to_sync;
-    uint32_t user;         /* who opened it */
-    uint64_t undone_token; /* for the struct writer of each change */
-    uint32_t retirements;  /* of the file when it was opened */
-    bool is_limited;       /* it writes for an account or the user role */
-    bool is_writer;        /* it was opened for writing, and not for appending */
-    bool has_truncated;    /* the file, by opening it */
-    bool owes_sync;        /* a commit has held up one of its writes since its last sync */
+    struct outcome *outcome; /* of its last write, until a call has reported a loss; may be NULL */
+    uint32_t user;           /* who opened it */
+    uint64_t undone_token;   /* for the struct writer of each change */
+    uint32_t retirements;    /* of the file when it was opened */
+    bool is_limited;         /* it writes for an account or the user role */
+    bool is_writer;          /* it was opened for writing, and not for appending */
+    bool has_truncated;      /* the file, by opening it */
+    bool owes_sync;          /* a commit has held up one of its writes since its last sync */
 };
 
 err_t opener_open(struct fs *fs, const struct caller *caller, const char *path, uint32_t flags, uint32_t mode,
@@ -33,8 +35,10 @@ err_t opener_open(struct fs *fs, const struct caller *caller, const char *path, 
 struct opener opener_of_file(struct file *file, uint32_t flags, uint32_t user, uint64_t task);
 /* Takes the file's mutex, which the caller releases. */
 struct file *opener_enter(struct opener *o);
-/* The same, after other nodes have committed their earlier writes to those bytes. After an error it is not held. */
-err_t opener_enter_to_change(struct opener *o, uint64_t offset, uint64_t bytes);
+/* Calls `change` with the mutex, after other nodes have committed their earlier writes to those bytes. That gets the
+ * origin with its term, and is called again after TERM_ENDED. */
+err_t opener_change_bytes(struct opener *o, struct permit_range range, struct origin origin,
+                          err_t (*change)(struct opener *, struct origin, void *), void *context);
 /* Takes the mutex, also if it fails. Afterwards the file shows all commits that have returned. If it is open for
  * writing on this node, it also shows all writes to those bytes that have returned. */
 err_t opener_enter_to_read(const struct opener *o, uint64_t offset, uint64_t bytes);

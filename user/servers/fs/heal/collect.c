@@ -9,7 +9,7 @@
  *    register in which that write would commit, so that the write conflicts. It never relies on the age of an
  *    object.
  * 2. For a link or a shard, that register is the shard that lacks the reference. For a chunk, it is the owner, whose
- *    generation the collector raises. It does not raise it while a reachable node has the file open.
+ *    generation the collector raises. It does not raise it while a node with a lease has the file open.
  * 3. A chunk is garbage only if no holder refers to it, and its owner is gone or has a later generation.
  * 4. If the owner still exists, private mappings of its older states must first give up its chunks
  * (mappings/kept_states.h).
@@ -87,7 +87,7 @@ err_t collect_register(struct fs *fs, struct value *value)
     return E_OK;
 }
 
-/* Makes all uncommitted chunks of the inode uncommittable. E_BUSY if a reachable node has it open. */
+/* Makes all uncommitted chunks of the inode uncommittable. E_BUSY if a node with a lease has it open. */
 static err_t start_generation(struct fs *fs, struct owner *owner, struct inode *inode)
 {
     struct array open = {0};

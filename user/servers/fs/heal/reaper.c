@@ -2,7 +2,7 @@
  *   - The queue is in memory and bounded. What it drops or a crash loses is found by collect.c.
  *   - An inode is deleted before its chunks, so no inode names a chunk that is gone.
  *   - A chunk stays if a version of its inode has it, and waits while a kept state may have it.
- *   - An inode without links stays while a reachable node has it open, and is checked again later.
+ *   - An inode without links stays while a node that holds its lease may have it open, and is checked again later.
  *   - A transaction's record is deleted only after its intents have been replaced. */
 #include "files/names/links.h"
 #include "heal/heal.h"

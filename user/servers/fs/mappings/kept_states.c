@@ -1,6 +1,7 @@
 #include "mappings/kept_states.h"
 #include "files/contents/patch.h"
 #include "quorum/broadcast.h"
+#include "quorum/lease.h"
 
 static void take_state(struct kept_state *kept)
 {
@@ -206,7 +207,10 @@ err_t kept_states_broadcast(struct fs *fs, enum rpc_op op, struct slice items, s
         if (!node_set_has(&silent, node++))
             peer->awaited_until = 0;
     }
-    return is_awaited && fs_has_level(fs, LEVEL_KEPT_STATES) ? E_AGAIN : E_OK;
+    if (is_awaited && fs_has_level(fs, LEVEL_KEPT_STATES))
+        return E_AGAIN;
+    TRY(lease_keep_holders(fs, &silent));
+    return node_set_is_empty(&silent) ? E_OK : E_AGAIN;
 }
 
 void kept_states_recall(struct fs *fs, struct slice recalls, struct array *staying)

@@ -3,10 +3,11 @@
  *   - Only a file whose manifest has index chunks can be kept. It has such chunks until it has no data at all.
  *   - A kept state is listed on its node before the inode is read for it. So whoever replaces that state finds it.
  *   - Before the reaper, the collector or the removal of a snapshot deletes chunks of a file that still exists, it
- *     recalls the file's older kept states on all reachable nodes. The chunks stay until those have ended.
+ *     recalls the file's older kept states on all nodes that hold a lease. The chunks stay until those have ended.
  *   - The holder of a recalled state saves all blocks and ends it, or saves the changed ones and moves it to the
  *     newest state. A block that it was told to save is *detached*, and is never read again.
  *   - A restarted server resumes its kept states before it answers anybody. The others wait RESTART_PATIENCE for that.
+ *     If it takes longer, its kept states may be gone.
  *   - Chunks never change, so a read of a state that is no longer kept gives the same bytes or fails. */
 #pragma once
 
@@ -46,7 +47,8 @@ void kept_state_free(struct kept_state *kept);
 void kept_state_save(const struct kept_state *kept, struct array *saved);
 void kept_state_resume(struct fs *fs, struct slice saved, struct kept_state *kept);
 
-/* As broadcast_ask, before something is deleted that a kept state may have. E_AGAIN: a server may be restarting. */
+/* As broadcast_ask, before something is deleted that a kept state may have. E_AGAIN: a silent server holds its
+ * lease, or may be restarting. */
 err_t kept_states_broadcast(struct fs *fs, enum rpc_op op, struct slice items, struct array *found);
 
 /* Adds the recalls whose chunks must stay to `staying`. Blocks. */

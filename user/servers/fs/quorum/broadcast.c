@@ -1,8 +1,10 @@
 /* The asker's side. broadcast.h has the rules. */
 #include "quorum/broadcast.h"
 #include "mappings/kept_states.h"
+#include "quorum/lease.h"
 
 #define MERGERS_TRIED    2u
+#define DETOURS_MAX      4u
 #define FORWARD_PATIENCE (2 * RELAY_PATIENCE)
 
 _Static_assert(ROUND_INTERVAL + FORWARD_PATIENCE + RELAY_PATIENCE < RPC_PATIENCE, "a merger answers in time");
@@ -101,6 +103,30 @@ void broadcast_through_forwarders(struct broadcast *b)
         (void)end_relayed(b, &calls[i], deadline);
 }
 
+/* The first nodes usually include the leader, which reaches each node that holds a lease. */
+void broadcast_around(struct broadcast *b)
+{
+    struct call calls[DETOURS_MAX];
+    struct event answered = {0};
+    struct node_set forwarders, silent = b->unanswered;
+    uint32_t count = 0;
+    node_set_remove(&silent, b->fs->node);
+    if (node_set_is_empty(&silent) || !fs_has_level(b->fs, LEVEL_MANY_NODES) ||
+        fs_find_nodes_up(b->fs, &forwarders) != E_OK)
+        return;
+    node_set_subtract(&forwarders, &silent);
+    node_set_remove(&forwarders, b->fs->node);
+    EACH_NODE_OF (forwarder, &forwarders) {
+        if (count == DETOURS_MAX)
+            break;
+        calls[count] = (struct call){.node = forwarder};
+        start_relayed(b, RPC_FORWARD, &silent, &calls[count++], &answered);
+    }
+    const uint64_t deadline = host_now() + FORWARD_PATIENCE;
+    for (uint32_t i = 0; i < count; i++)
+        (void)end_relayed(b, &calls[i], node_set_is_empty(&b->unanswered) ? 0 : deadline);
+}
+
 /* The roster's last members, since the first ones usually lead the cluster and the roster. 0 if there is none. */
 static uint32_t choose_merger(const struct fs *fs, const struct node_set *candidates)
 {
@@ -151,11 +177,13 @@ void broadcast_end(struct broadcast *b)
 err_t broadcast_ask(struct fs *fs, struct rpc_header header, struct slice items, struct array *found,
                     struct node_set *silent)
 {
-    TRY(fs_find_nodes_up(fs, silent));
+    struct node_set lost;
+    TRY(lease_find_servers(fs, silent, &lost));
     struct broadcast b = broadcast_begin(fs, header, items, *silent);
     if (!ask_merger(&b))
         broadcast_through_forwarders(&b);
     broadcast_directly(&b, RPC_PATIENCE);
+    broadcast_around(&b);
     broadcast_add_found(&b, items, found);
     *silent = b.unanswered;
     broadcast_end(&b);

@@ -1,4 +1,5 @@
-/* Asks every server that is up: which inodes are open, which states are kept, or to give up its permits.
+/* Asks every server that is up or holds its lease: which inodes are open, which states are kept, or to give up its
+ * permits.
  *
  * A question has *items*, and an answer repeats those that apply, in their order. In a small cluster the asker calls
  * each server. In a large one, the *merger*, which is a server of the roster, joins the questions that precede
@@ -6,9 +7,9 @@
  *
  * 1. A round has only the questions that arrived before it began. So each server answers after the unlink or the commit
  *    that a question covers. No answer is kept for a later question.
- * 2. A merger or a forwarder names the servers that have answered. The asker calls all others itself. So a server is
- *    silent only if the asker cannot reach it, as in a small cluster, and a lost relay costs only time.
- * 3. The asker's own node table says who must answer.
+ * 2. A merger or a forwarder names the servers that have answered. The asker calls all others itself, so a lost relay
+ *    costs only time. If a link is cut, it then has a few other servers forward the question *around* that link.
+ * 3. A server must answer if the asker hears its node, or if it holds its lease.
  * 4. Nobody forwards a question to itself. A local call does not wait for closes (server/requests/serve_locks.c).
  * 5. A server may be asked twice. */
 #pragma once
@@ -45,6 +46,7 @@ bool broadcast_is_mergeable(const struct rpc_header *question);
 struct broadcast broadcast_begin(struct fs *fs, struct rpc_header header, struct slice items, struct node_set nodes);
 void broadcast_through_forwarders(struct broadcast *b);          /* blocks; does nothing in a small cluster */
 void broadcast_directly(struct broadcast *b, uint64_t patience); /* blocks */
+void broadcast_around(struct broadcast *b);                      /* blocks */
 /* `part` is a part of b->items. */
 void broadcast_add_found(const struct broadcast *b, struct slice part, struct array *found);
 void broadcast_end(struct broadcast *b);

@@ -17,9 +17,11 @@
  *    reserve for these locks (FILE_LEASE_PREFIX). */
 #include "quorum/lease.h"
 
+#define LEASE_KIND "node"
+
 static struct lock_name lease_name(const struct fs *fs)
 {
-    return fs_lock_name("node", 0, fs->node);
+    return fs_lock_name(LEASE_KIND, 0, fs->node);
 }
 
 static void note_loss(struct fs *fs, uint64_t fence)
@@ -103,6 +105,29 @@ err_t lease_confirm(struct fs *fs, uint32_t generation, uint64_t deadline)
         }
     }
     return E_IO;
+}
+
+err_t lease_keep_holders(struct fs *fs, struct node_set *nodes)
+{
+    return node_set_is_empty(nodes) ? E_OK : host_locks_keep_held(fs, LEASE_KIND, nodes);
+}
+
+err_t lease_find_servers(struct fs *fs, struct node_set *servers, struct node_set *lost)
+{
+    struct array nodes = {0};
+    const err_t err = host_nodes(fs, &nodes);
+    *servers = *lost = (struct node_set){0};
+    EACH (const struct node_state, node, nodes) {
+        if (!node->removed)
+            node_set_add(node->up ? servers : lost, node->node);
+    }
+    array_free(&nodes);
+    TRY(err);
+    struct node_set unheard = *lost;
+    TRY(lease_keep_holders(fs, &unheard));
+    node_set_unite(servers, &unheard);
+    node_set_subtract(lost, &unheard);
+    return E_OK;
 }
 
 /* Any epoch that is committed after the first refresh will do. */

@@ -16,5 +16,10 @@ err_t lease_confirm(struct fs *fs, uint32_t generation, uint64_t deadline);
 bool lease_is_confirmed(const struct fs *fs, uint32_t generation);
 /* For each new epoch. A server without the lock must assume that its own successor has begun it. */
 void lease_end_if_unavailable(struct fs *fs);
+/* Asks the lock service, and removes the nodes that hold no lease. */
+err_t lease_keep_holders(struct fs *fs, struct node_set *nodes);
+/* `servers` gets the nodes that this one hears, and those that hold a lease although it does not. `lost` gets the
+ * rest. */
+err_t lease_find_servers(struct fs *fs, struct node_set *servers, struct node_set *lost);
 /* Starts a new epoch with the same members. */
 err_t lease_fence_others(struct fs *fs);

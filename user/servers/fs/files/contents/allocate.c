@@ -139,8 +139,9 @@ static err_t choose_blocks(struct file *file, void *context)
     return (s->range->action == ALLOCATE_PUNCH ? choose_punched : choose_filled)(file, s, s->range->offset, end);
 }
 
-static err_t take_step(struct opener *o, struct step *s, struct origin origin)
+static err_t take_step(struct opener *o, struct origin origin, void *context)
 {
+    struct step *s = context;
     struct file *file = o->file;
     TRY(file_commit(file));
     if (s->range->action == ALLOCATE_CHECK)
@@ -149,7 +150,7 @@ static err_t take_step(struct opener *o, struct step *s, struct origin origin)
         TRY(file_commit_stores(file));
     reaper_throttle(file->fs);
     const err_t err = file_commit_chosen(file, FILE_SIZE_KEPT, choose_blocks, s, origin);
-    if (s->range->action != ALLOCATE_PUNCH)
+    if (s->range->action != ALLOCATE_PUNCH && err != TERM_ENDED)
         end_filling(o, s, err, origin);
     TRY(err);
     for (uint32_t i = 0; i < s->cleared_count; i++)
@@ -162,12 +163,9 @@ err_t opener_allocate(struct opener *o, struct vfs_allocation *a, struct origin 
     if (!(o->flags & OPEN_WRITE) || o->file->inode.fields.header.type != FILE_REGULAR)
         return E_ACCESS;
     TRY(vfs_check_allocation(a, FILE_BYTES_MAX));
-    TRY(opener_enter_to_change(o, a->offset, a->end - a->offset));
     void *zeros = allocate(CHUNK_BYTES);
     struct step s = {a, o->is_limited, zeros, .next = a->end};
-    origin.clears_set_ids = o->user != OWNER_ADMIN;
-    const err_t err = take_step(o, &s, origin);
-    mutex_unlock(&o->file->mutex);
+    const err_t err = opener_change_bytes(o, (struct permit_range){a->offset, a->end - 1}, origin, take_step, &s);
     release(zeros);
     ASSERT(s.next > a->offset && s.next <= a->end);
     a->offset = s.next;

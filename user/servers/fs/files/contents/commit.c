@@ -9,10 +9,10 @@
  *    so it overwrites no other node's append.
  * 3. The buffered writes have one origin and one generation of the node's lease, and either all or none of them are
  *    appends. A write that differs first commits the earlier ones.
- * 4. A commit fails if the file's locks were lost, or if the inode has seen a newer token of the same lock. The
- *    inode remembers the tokens of the last FENCES_MAX locks.
- * 5. A failed commit drops its writes, and the file's writers learn of it through `failures`. Its chunks are kept if
- *    the swap may have taken effect.
+ * 4. A commit fails if the term of its permits has ended, if the file's locks were lost, or if the inode has seen a
+ *    newer token of the same lock. The inode remembers the tokens of the last FENCES_MAX locks.
+ * 5. A failed commit drops its writes. The file's writers learn of it through `failures`, and those that made them also
+ *    through their `outcome`. Its chunks are kept if the swap may have taken effect.
  * 6. Stores and writes never share a commit.
  * 7. A server that finds others committing the file offers its writes for a joint commit (files/joint/joint.h). If it
  *    cannot, it gives way to the server that has the turn (quorum/handover.c), but only for a while. */
@@ -66,7 +66,8 @@ static err_t check_fences(const struct file *file, const struct commit *commit, 
 {
     if (locks_lost(file))
         return E_STALE_FENCE;
-    return fences_add(file->inode.fences, commit->origin.fence, fences);
+    TRY(fences_add(file->inode.fences, commit->origin.fence, fences));
+    return term_has_ended(&file->inode, commit->origin.term) ? TERM_ENDED : E_OK;
 }
 
 static err_t swap_contents(struct file *file, const struct inode *next, struct terms terms)
@@ -198,6 +199,12 @@ static void count_buffered(struct file *file)
     file->buffered_bytes = bytes;
 }
 
+void outcome_drop(struct outcome *outcome)
+{
+    if (outcome && !--outcome->refs)
+        release(outcome);
+}
+
 /* Failed writes are dropped, and every writer of the file is told. */
 static err_t end_writes(struct file *file, err_t err, bool maybe_applied)
 {
@@ -205,10 +212,16 @@ static err_t end_writes(struct file *file, err_t err, bool maybe_applied)
     blocks_clear(file, !maybe_applied);
     count_buffered(file);
     if (err && file->commit_at) {
+        if (err == TERM_ENDED) {
+            host_log_warning(file->fs, "writes were lost: another node needed them before they could be committed");
+            err = E_IO;
+        }
         file->failures++;
-        file->last_failure = err;
+        file->last_failure = file->outcome->loss = err;
         mapping_lose_writes(file);
     }
+    outcome_drop(file->outcome);
+    file->outcome = NULL;
     file->commit_at = 0;
     file->batches++;
     host_wake(&file->batch_ended);
@@ -232,6 +245,14 @@ static err_t commit_writes(struct file *file, struct commit *commit)
     file->syncs = gathering_after(file->syncs, file->arrivals, began_at);
     file->arrivals = 0;
     return end_writes(file, err, commit->maybe_applied);
+}
+
+void file_drop_fenced_writes(struct file *file)
+{
+    if (!file->commit_at)
+        return;
+    if (file->lease != file->fs->lease.generation || term_has_ended(&file->inode, file->origin.term))
+        (void)file_commit(file);
 }
 
 void file_gather_syncs(struct file *file)
@@ -393,22 +414,29 @@ err_t file_commit_chosen(struct file *file, uint64_t bytes, err_t (*choose)(stru
     return end_resizing(file, &c.commit, file_retry(file, try_commit_chosen, &c));
 }
 
+static bool can_join(const struct file *file, bool appends, uint32_t lease, const struct origin *origin)
+{
+    return appends == (file->appended.bytes > 0) && lease == file->lease &&
+           memcmp(origin, &file->origin, sizeof *origin) == 0;
+}
+
 err_t file_buffer_write(struct file *file, uint64_t offset, struct slice data, struct origin origin)
 {
     bool appends = offset == FILE_OFFSET_OWN;
     if (!appends && offset > FILE_BYTES_MAX - data.bytes)
         return E_TOO_BIG;
-    uint32_t lease = file->fs->lease.generation;
+    const uint32_t lease = file->fs->lease.generation;
     TRY(fs_reserve_ids(file->fs));
-    if (appends != (file->appended.bytes > 0) || lease != file->lease ||
-        memcmp(&origin, &file->origin, sizeof origin) != 0)
-        file_commit(file); /* a failure reaches those writers through `failures` */
+    if (file->commit_at && !can_join(file, appends, lease, &origin))
+        TRY(file_commit(file)); /* this write could leave a gap after the lost ones */
     file->origin = origin;
     file->written_ns = host_calendar_time();
     file->edits++;
     if (!file->commit_at) {
         file->commit_at = host_now() + COMMIT_DELAY;
         file->lease = lease;
+        file->outcome = allocate(sizeof *file->outcome);
+        file->outcome->refs = 1;
         host_wake(&file->fs->files.dirtied);
     }
     ASSERT(appends || !file->appended.bytes); /* rule 3 */

@@ -1,16 +1,19 @@
 /* Keeps the tables of the files whose arbiter this server is, and gives permits. permits.h has the rules. */
 #include "files/order/permits.h"
 #include "quorum/broadcast.h"
+#include "quorum/lease.h"
 
-#define RANGES_MAX      256u /* of one server in one file; the last one then grows, and causes a recall */
-#define RECALL_PATIENCE (PATIENCE / 2)
-#define READER_SILENCE  (PERMIT_TERM + SECOND) /* the difference allows for clocks of different speeds */
-#define RESTART_TIME    (PATIENCE + SILENCE)   /* until writes under the permits of an earlier run have ended */
-#define FORGET_AFTER    (3 * PATIENCE)         /* a server that never said that it closed the file */
+#define RANGES_MAX     256u /* of one server in one file; the last one then grows, and causes a recall */
+#define READER_SILENCE (PERMIT_TIME + SECOND) /* after which a reader has usually stopped using its permit */
+#define LEAST_PATIENCE SECOND                 /* for any answer, since a new term costs more than a short wait */
+#define RESTART_TIME   (PATIENCE + SILENCE)   /* after which no write under an unlisted permit is worth a recall */
+#define IDLE_TIME      (3 * PATIENCE)         /* after which a server that has not closed the file is recalled */
 
 struct permit_holder {
     uint32_t node;
     uint8_t whole; /* bits of enum permit_access */
+    bool knows_terms;
+    bool is_silent; /* it has not answered a recall since its last permit */
     uint64_t batch, heard_at;
     struct array ranges; /* struct permit_range, that it may have written */
 };
@@ -18,6 +21,7 @@ struct permit_holder {
 struct permit_table {
     struct permit_table *next, *next_without_task;
     uint64_t id;
+    uint32_t term; /* NO_TERM: only servers of release 0.7 have asked */
     struct array holders;
     struct queue waiting;     /* if it is not empty, a task serves it */
     uint64_t contended_until; /* no permit is for the whole file before that */
@@ -42,36 +46,32 @@ static void remove_holder(struct permit_table *table, struct permit_holder *hold
     *holder = ((const struct permit_holder *)table->holders.at)[table->holders.bytes / sizeof *holder];
 }
 
+/* A request tells of each cause for `unknown_since`, unless it comes from release 0.7. */
 static bool is_unused(const struct permit_table *table)
 {
-    EACH (const struct permit_holder, holder, table->holders) {
-        if (host_now() < holder->heard_at + FORGET_AFTER)
-            return false;
-    }
-    if (table->unknown_since && host_now() < table->unknown_since + FORGET_AFTER)
+    if (table->unknown_since && host_now() < table->unknown_since + IDLE_TIME)
         return false;
-    return !table->waiting.first;
+    return !table->holders.bytes && !table->waiting.first;
 }
 
-/* Also frees the unused tables that it passes. */
+/* The link to it, which is NULL if the file has none. */
 static struct permit_table **find_table(struct fs *fs, uint64_t id)
 {
     struct permit_table **link = &fs->files.permit_tables[id % PERMIT_BUCKETS];
-    while (*link) {
-        struct permit_table *table = *link;
-        if (is_unused(table)) {
-            while (table->holders.bytes)
-                remove_holder(table, table->holders.at);
-            array_free(&table->holders);
-            *link = table->next;
-            release(table);
-        } else if (table->id == id) {
-            break;
-        } else {
-            link = &table->next;
-        }
-    }
+    while (*link && (*link)->id != id)
+        link = &(*link)->next;
     return link;
+}
+
+static bool free_if_unused(struct permit_table **link)
+{
+    struct permit_table *table = *link;
+    if (!table || !is_unused(table))
+        return false;
+    array_free(&table->holders);
+    *link = table->next;
+    release(table);
+    return true;
 }
 
 static struct permit_table *add_table(struct permit_table **link, uint64_t id)
@@ -109,7 +109,8 @@ static void add_range(struct permit_holder *holder, struct permit_range range)
 static struct permit_request request_of(const struct envelope *envelope)
 {
     struct permit_request request = {0};
-    slice_get(buffer_slice(envelope->body), &request, sizeof request);
+    const struct slice body = buffer_slice(envelope->body);
+    memcpy(&request, body.at, smaller(body.bytes, sizeof request));
     if (request.access == PERMIT_APPEND)
         request.range = WHOLE_RANGE;
     return request;
@@ -131,15 +132,18 @@ static bool excludes_whole(const struct permit_holder *holder, enum permit_acces
     return excludes(holder, access, WHOLE_RANGE);
 }
 
+static bool is_in_the_way(const struct permit_holder *holder, const struct envelope *envelope)
+{
+    const struct permit_request request = request_of(envelope);
+    return holder->node != envelope->node && excludes(holder, request.access, request.range);
+}
+
 /* A server that has stopped writing would otherwise deny the others the whole file. */
 static bool must_recall(const struct permit_holder *holder, const struct envelope *envelope)
 {
-    const struct permit_request request = request_of(envelope);
-    if (holder->node == envelope->node)
-        return false;
-    if (host_now() >= holder->heard_at + SILENCE)
-        return excludes_whole(holder, request.access);
-    return excludes(holder, request.access, request.range);
+    if (holder->node != envelope->node && !holder->is_silent && host_now() >= holder->heard_at + SILENCE)
+        return excludes_whole(holder, request_of(envelope).access);
+    return is_in_the_way(holder, envelope);
 }
 
 static bool must_wait(const struct permit_table *table, const struct envelope *envelope)
@@ -165,12 +169,15 @@ static void give_permit(struct fs *fs, struct permit_table *table, struct envelo
         holder->ranges.bytes = 0;
     }
     holder->heard_at = host_now();
+    holder->knows_terms = request.term != NO_TERM;
+    holder->is_silent = false;
+    ASSERT(!table->unknown_since);
     ASSERT(is_whole || request.access != PERMIT_APPEND);
     if (is_whole)
         holder->whole |= request.access;
     else if (request.access == PERMIT_WRITE)
         add_range(holder, request.range);
-    const struct permit_reply reply = {holder->whole, has_waited};
+    const struct permit_reply reply = {holder->whole, has_waited, table->term};
     rpc_reply(fs, envelope, E_OK, buffer_join(SLICE_OF(reply), NO_BYTES));
 }
 
@@ -181,81 +188,151 @@ static bool only_reads(const struct permit_holder *holder)
     return !(holder->whole & ~PERMIT_READ) && !holder->ranges.bytes;
 }
 
-/* Blocks. Rule 6. */
-static err_t end_holder(struct permit_table *table, struct call *recall, uint64_t deadline)
+/* Blocks. For a server that has not answered this one. Returns whether it has answered another by the deadline. */
+static bool recall_around(struct fs *fs, uint64_t id, uint32_t node, uint64_t deadline)
 {
+    struct node_set nodes = {0};
+    node_set_add(&nodes, node);
+    for (struct retry retry = {.deadline = deadline};;) {
+        struct broadcast b =
+            broadcast_begin(fs, (struct rpc_header){.op = RPC_RECALL_PERMITS, .object = id}, NO_BYTES, nodes);
+        broadcast_around(&b);
+        broadcast_end(&b);
+        if (node_set_is_empty(&b.unanswered))
+            return true;
+        const bool is_lost = lease_keep_holders(fs, &b.unanswered) == E_OK && node_set_is_empty(&b.unanswered);
+        if ((is_lost && fs_has_level(fs, LEVEL_WRITE_TERMS)) || !retry_again(&retry))
+            return false;
+    }
+}
+
+/* Blocks. Rule 6. A server that does not answer stays in the table. E_BUSY: it is still committing, and no term would
+ * stop it. */
+static err_t end_holder(struct fs *fs, struct permit_table *table, struct call *recall, bool is_needed,
+                        uint64_t began_at)
+{
+    const struct permit_holder *before = find_holder(table, recall->node);
+    if (!before) /* it has closed the file */
+        return E_OK;
+    const bool has_writes = is_needed && !only_reads(before), knows_terms = before->knows_terms;
+    const uint64_t given_up_at = before->heard_at + (has_writes ? SILENCE : READER_SILENCE);
+    const uint64_t deadline = has_writes ? began_at + RECALL_PATIENCE : larger(given_up_at, began_at + LEAST_PATIENCE);
+    err_t err = rpc_wait(recall, deadline);
+    if (err && err != E_TIMED_OUT && recall_around(fs, table->id, recall->node, given_up_at))
+        err = E_OK;
+    const bool is_unstoppable =
+        err == E_TIMED_OUT && has_writes && !knows_terms && !fs_has_level(fs, LEVEL_WRITE_TERMS);
     struct permit_holder *holder = find_holder(table, recall->node);
-    const bool is_reader = holder && only_reads(holder);
-    const uint64_t silence = is_reader ? READER_SILENCE : SILENCE;
-    const err_t err = rpc_wait(recall, is_reader ? holder->heard_at + silence : deadline);
-    holder = find_holder(table, recall->node);
-    if (err == E_TIMED_OUT && holder && !is_reader)
+    if (!holder)
+        return E_OK;
+    if (is_unstoppable)
         return E_BUSY;
-    const uint64_t given_up_at = err && holder ? holder->heard_at + silence : 0;
-    while (host_now() < given_up_at)
-        pause_for(given_up_at - host_now());
-    holder = find_holder(table, recall->node);
-    if (holder)
+    if (err)
+        holder->is_silent = true;
+    else
         remove_holder(table, holder);
     return E_OK;
 }
 
-/* Blocks. Recalls the servers that `calls` names, and frees it. */
-static err_t recall(struct fs *fs, struct permit_table *table, struct array *calls)
+/* Blocks. Recalls those servers. Unless `request` is NULL, it waits only briefly for those that are not in its way. */
+static err_t recall(struct fs *fs, struct permit_table *table, const struct node_set *nodes,
+                    const struct envelope *request)
 {
     const struct rpc_header header = {.op = RPC_RECALL_PERMITS, .object = table->id};
-    const uint64_t deadline = host_now() + RECALL_PATIENCE;
+    const uint64_t began_at = host_now();
+    struct array calls = {0};
     struct event answered = {0};
     err_t err = E_OK;
-    EACH (struct call, call, *calls) {
+    EACH_NODE_OF (node, nodes) {
+        const struct call call = {.node = node};
+        array_add(&calls, SLICE_OF(call));
+    }
+    EACH (struct call, call, calls) {
         rpc_start(fs, call, &answered, call->node, header, NULL);
     }
-    EACH (struct call, call, *calls) {
-        if (end_holder(table, call, deadline) != E_OK)
+    EACH (struct call, call, calls) {
+        const struct permit_holder *holder = find_holder(table, call->node);
+        const bool is_needed = !request || (holder && is_in_the_way(holder, request));
+        if (end_holder(fs, table, call, is_needed, began_at) != E_OK)
             err = E_BUSY;
     }
-    rpc_end_each(fs, calls);
+    rpc_end_each(fs, &calls);
     return err;
 }
 
-/* Blocks. */
-static err_t recall_for(struct fs *fs, struct permit_table *table, const struct envelope *envelope)
+/* Blocks. Rule 7. The servers that answer lose nothing, since they commit first. If the outcome of the swap is not
+ * known, the table gives no permit before another swap. */
+static err_t begin_term(struct fs *fs, struct permit_table *table)
 {
-    struct array calls = {0};
-    bool is_contended = false;
+    struct node_set others = {0};
     EACH (const struct permit_holder, holder, table->holders) {
-        const struct call call = {.node = holder->node};
-        if (!must_recall(holder, envelope))
-            continue;
-        array_add(&calls, SLICE_OF(call));
-        is_contended |= host_now() < holder->heard_at + PERMIT_TERM;
+        if (!holder->is_silent)
+            node_set_add(&others, holder->node);
     }
-    const err_t err = recall(fs, table, &calls);
+    TRY(recall(fs, table, &others, NULL));
+    table->unknown_since = larger(table->unknown_since, 1);
+    const err_t err = term_begin(fs, table->id, &table->term);
+    if (err && err != E_GONE) /* a deleted inode takes no commit */
+        return err;
+    table->unknown_since = 0;
+    while (table->holders.bytes)
+        remove_holder(table, table->holders.at);
+    return E_OK;
+}
+
+/* Blocks. */
+static err_t make_way(struct fs *fs, struct permit_table *table, const struct envelope *request)
+{
+    struct node_set nodes = {0};
+    bool is_contended = false, needs_term = false;
+    EACH (const struct permit_holder, holder, table->holders) {
+        if (!must_recall(holder, request))
+            continue;
+        node_set_add(&nodes, holder->node);
+        is_contended |= host_now() < holder->heard_at + PERMIT_TIME;
+    }
+    err_t err = recall(fs, table, &nodes, request);
+    EACH (const struct permit_holder, holder, table->holders) {
+        needs_term |= is_in_the_way(holder, request);
+    }
+    if (!err && needs_term)
+        err = begin_term(fs, table);
     if (is_contended)
-        table->contended_until = host_now() + PERMIT_TERM;
+        table->contended_until = host_now() + PERMIT_TIME;
     return err;
 }
 
 /* Blocks. Rule 5. Until a server answers, it counts as writing the whole file. */
-static err_t recall_all(struct fs *fs, struct permit_table *table)
+static err_t add_unknown_holders(struct fs *fs, struct permit_table *table)
 {
-    struct node_set up;
-    struct array calls = {0};
-    TRY(fs_find_nodes_up(fs, &up));
-    const uint64_t unknown_since = table->unknown_since;
-    table->unknown_since = 0;
+    struct node_set servers, lost;
+    if (host_now() >= table->unknown_since + RESTART_TIME)
+        return E_OK;
+    TRY(lease_find_servers(fs, &servers, &lost));
     struct broadcast b =
-        broadcast_begin(fs, (struct rpc_header){.op = RPC_RECALL_PERMITS, .object = table->id}, NO_BYTES, up);
+        broadcast_begin(fs, (struct rpc_header){.op = RPC_RECALL_PERMITS, .object = table->id}, NO_BYTES, servers);
     broadcast_through_forwarders(&b);
     EACH_NODE_OF (node, &b.unanswered) {
-        const struct call call = {.node = node};
         struct permit_holder *holder = holder_of(table, node);
         holder->whole = PERMIT_WRITE;
-        holder->heard_at = larger(holder->heard_at, unknown_since);
-        array_add(&calls, SLICE_OF(call));
+        holder->is_silent = false;
+        holder->heard_at = larger(holder->heard_at, table->unknown_since);
     }
     broadcast_end(&b);
-    return recall(fs, table, &calls);
+    return E_OK;
+}
+
+/* Blocks. */
+static err_t take_step(struct fs *fs, struct permit_table *table)
+{
+    if (table->unknown_since) {
+        TRY(add_unknown_holders(fs, table));
+        return begin_term(fs, table);
+    }
+    if (must_wait(table, table->waiting.first))
+        return make_way(fs, table, table->waiting.first);
+    give_permit(fs, table, queue_pop(&table->waiting), true);
+    return E_OK;
 }
 
 static void arbiter_task(struct fs *fs)
@@ -263,36 +340,109 @@ static void arbiter_task(struct fs *fs)
     struct permit_table *table = fs->files.tables_without_task;
     fs->files.tables_without_task = table->next_without_task;
     while (table->waiting.first) {
-        err_t err = E_OK;
-        if (table->unknown_since)
-            err = recall_all(fs, table);
-        else if (must_wait(table, table->waiting.first))
-            err = recall_for(fs, table, table->waiting.first);
-        else
-            give_permit(fs, table, queue_pop(&table->waiting), true);
+        const err_t err = take_step(fs, table);
         while (err && table->waiting.first)
-            rpc_reply(fs, queue_pop(&table->waiting), E_BUSY, NULL);
+            rpc_reply(fs, queue_pop(&table->waiting), err == E_CONFLICT ? E_CONFLICT : E_BUSY, NULL);
     }
+}
+
+/* ---- tidying ---- */
+
+struct idle_holder {
+    uint64_t id, heard_at;
+    uint32_t node;
+};
+
+static void find_idle_holders(struct permit_table **link, struct array *idle)
+{
+    while (*link) {
+        if (free_if_unused(link))
+            continue;
+        EACH (const struct permit_holder, holder, (*link)->holders) {
+            const struct idle_holder found = {(*link)->id, holder->heard_at, holder->node};
+            if (host_now() >= holder->heard_at + IDLE_TIME)
+                array_add(idle, SLICE_OF(found));
+        }
+        link = &(*link)->next;
+    }
+}
+
+/* Blocks. A permit that it has got meanwhile may have arrived after the recall. */
+static err_t recall_idle(struct fs *fs, struct idle_holder idle)
+{
+    struct call call;
+    struct event answered = {0};
+    rpc_start(fs, &call, &answered, idle.node, (struct rpc_header){.op = RPC_RECALL_PERMITS, .object = idle.id}, NULL);
+    const err_t err = rpc_wait(&call, host_now() + RPC_PATIENCE);
+    rpc_end(fs, &call);
+    TRY(err);
+    struct permit_table **link = find_table(fs, idle.id);
+    struct permit_holder *holder = *link ? find_holder(*link, idle.node) : NULL;
+    if (holder && holder->heard_at == idle.heard_at)
+        remove_holder(*link, holder);
+    (void)free_if_unused(link);
+    return E_OK;
+}
+
+/* Frees the tables of servers that never said that they closed the file. No server is forgotten unless it answers. */
+static void tidy_task(struct fs *fs)
+{
+    struct array idle = {0};
+    struct node_set silent = {0};
+    for (uint32_t i = 0; i < PERMIT_BUCKETS; i++)
+        find_idle_holders(&fs->files.permit_tables[i], &idle);
+    EACH (const struct idle_holder, holder, idle) {
+        if (!node_set_has(&silent, holder->node) && recall_idle(fs, *holder) != E_OK)
+            node_set_add(&silent, holder->node);
+    }
+    array_free(&idle);
+    fs->files.tidy_at = host_now() + IDLE_TIME;
+}
+
+static void tidy_if_due(struct fs *fs)
+{
+    if (host_now() < larger(fs->files.tidy_at, fs->started_at + IDLE_TIME))
+        return;
+    fs->files.tidy_at = DEADLINE_NEVER;
+    host_spawn(fs, tidy_task);
 }
 
 /* ---- receiving ---- */
 
 static void serve_close(struct fs *fs, struct envelope *envelope)
 {
-    struct permit_table *table = *find_table(fs, envelope->header.object);
-    struct permit_holder *holder = table ? find_holder(table, envelope->node) : NULL;
+    struct permit_table **link = find_table(fs, envelope->header.object);
+    struct permit_holder *holder = *link ? find_holder(*link, envelope->node) : NULL;
     if (holder && is_newer(request_of(envelope).batch, holder))
-        remove_holder(table, holder);
-    (void)find_table(fs, envelope->header.object);
+        remove_holder(*link, holder);
+    (void)free_if_unused(link);
     rpc_reply(fs, envelope, E_OK, NULL);
 }
 
-/* A server that this one cannot reach may ask the old arbiter for another PERMIT_TERM. */
+/* A server that this one cannot reach may ask the old arbiter for another PERMIT_TIME. */
+static void note_take_over(struct permit_table *table)
+{
+    table->unknown_since = host_now() + PERMIT_TIME;
+}
+
 void arbiter_take_over(struct fs *fs, uint64_t id)
 {
     struct permit_table **link = find_table(fs, id);
-    struct permit_table *table = *link ? *link : add_table(link, id);
-    table->unknown_since = host_now() + PERMIT_TERM;
+    note_take_over(*link ? *link : add_table(link, id));
+}
+
+/* Only this node's runs begin the terms that name it, so a request's term is never ahead of the file's. */
+static struct permit_table *table_for(struct fs *fs, uint64_t id, struct permit_request request)
+{
+    struct permit_table **link = find_table(fs, id);
+    const bool is_new = !*link;
+    struct permit_table *table = is_new ? add_table(link, id) : *link;
+    if (request.is_closing && request.term >= table->term && !table->unknown_since)
+        note_take_over(table);
+    else if (is_new && request.run != fs->files.as_arbiter.run && !terms_continue_earlier_runs(fs))
+        table->unknown_since = larger(fs->started_at, 1);
+    table->term = (uint32_t)larger(table->term, request.term);
+    return table;
 }
 
 static bool is_valid(struct permit_request request)
@@ -306,7 +456,7 @@ static bool is_valid(struct permit_request request)
 void arbiter_serve(struct fs *fs, struct envelope *envelope)
 {
     const struct permit_request request = request_of(envelope);
-    if (buffer_slice(envelope->body).bytes < sizeof request || !is_valid(request)) {
+    if (buffer_slice(envelope->body).bytes < offsetof(struct permit_request, term) || !is_valid(request)) {
         rpc_reply(fs, envelope, E_BAD_MESSAGE, NULL);
         return;
     }
@@ -314,13 +464,8 @@ void arbiter_serve(struct fs *fs, struct envelope *envelope)
         serve_close(fs, envelope);
         return;
     }
-    struct permit_table **link = find_table(fs, envelope->header.object);
-    struct permit_table *table = *link;
-    if (!table) {
-        table = add_table(link, envelope->header.object);
-        if (request.run != fs->files.as_arbiter.run && host_now() < fs->started_at + RESTART_TIME)
-            table->unknown_since = larger(fs->started_at, 1);
-    }
+    tidy_if_due(fs);
+    struct permit_table *table = table_for(fs, envelope->header.object, request);
     if (table->waiting.first) {
         queue_push(&table->waiting, envelope);
     } else if (must_wait(table, envelope)) {

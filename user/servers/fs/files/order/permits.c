@@ -1,7 +1,8 @@
 /* Asks for permits, and serves their recalls. permits.h has the rules. */
 #include "files/file.h"
 
-#define READER_REST 4u /* times its last wait */
+#define READER_REST  4u                          /* times its last wait */
+#define CLOSING_TIME (RECALL_PATIENCE + SILENCE) /* that a new arbiter gets to begin its term */
 
 struct slice permits_arbiter_part(struct fs *fs)
 {
@@ -10,26 +11,28 @@ struct slice permits_arbiter_part(struct fs *fs)
 
 /* ---- asking ---- */
 
-static struct arbiter_name arbiter_of(const struct file *file)
+static bool is_same(struct arbitration a, struct arbitration b)
 {
-    struct arbiter_name name = {0};
-    slice_get(file->inode.arbiter, &name, sizeof name);
-    return name;
+    return memcmp(&a, &b, sizeof a) == 0;
 }
 
-static err_t try_become_arbiter(struct file *file, void *replaced)
+static err_t try_become_arbiter(struct file *file, void *context)
 {
+    const struct arbitration *replaced = context;
+    const struct arbitration closing = {file->fs->files.as_arbiter, replaced->term, true};
     struct inode next = file->inode;
-    if (arbiter_of(file).node != *(const uint32_t *)replaced)
+    if (!is_same(arbitration_of(&next), *replaced))
         return E_OK;
-    if (next.arbiter.bytes)
-        arbiter_take_over(file->fs, file->id);
     next.arbiter = SLICE_OF(file->fs->files.as_arbiter);
+    if (replaced->arbiter.node) {
+        arbiter_take_over(file->fs, file->id);
+        next.arbiter = SLICE_OF(closing);
+    }
     return file_swap(file, &next, UNSEEN);
 }
 
-/* Blocks. `replaced` is 0 for a file that has no arbiter. Another server may be first. */
-static err_t become_arbiter(struct file *file, uint32_t replaced)
+/* Blocks. Another server may be first. */
+static err_t become_arbiter(struct file *file, struct arbitration replaced)
 {
     mutex_lock(&file->mutex);
     const err_t err = file_retry(file, try_become_arbiter, &replaced);
@@ -48,46 +51,69 @@ static err_t find_arbiter(struct file *file)
         mutex_unlock(&file->mutex);
         TRY(err);
         if (recalls == file->permits.recalls)
-            file->permits.arbiter_until = began_at + PERMIT_TERM;
+            file->permits.arbiter_until = began_at + PERMIT_TIME;
     }
-    if (arbiter_of(file).node)
+    if (file->inode.arbiter.bytes)
         return E_OK;
-    return become_arbiter(file, 0);
+    return become_arbiter(file, arbitration_of(&file->inode));
 }
 
-static void keep_whole(struct file *file, uint8_t whole, uint64_t asked_at)
+static void keep_whole(struct file *file, uint8_t whole, uint32_t term, uint64_t asked_at)
 {
     file->permits.whole = whole;
-    file->permits.whole_until = asked_at + PERMIT_TERM;
+    file->permits.whole_until = asked_at + PERMIT_TIME;
     file->permits.lease = file->fs->lease.generation;
+    file->permits.term = term;
 }
 
 /* Blocks. */
-static err_t ask(struct file *file, struct arbiter_name arbiter, struct permit_request request)
+static err_t ask(struct file *file, struct arbitration known, struct permit_request request, struct permit_reply *reply)
 {
     struct fs *fs = file->fs;
     struct permits *permits = &file->permits;
     const uint64_t asked_at = host_now();
-    const uint32_t recalls = permits->recalls;
     struct call call;
     struct event answered = {0};
-    struct permit_reply reply = {0};
     if (!permits->batch)
         permits->batch = fs_token(fs);
-    permits->arbiter = arbiter.node;
+    permits->arbiter = known.arbiter.node;
     request.batch = permits->batch;
-    request.run = arbiter.run;
+    request.run = known.arbiter.run;
+    request.term = known.term;
+    request.is_closing = known.is_closing;
     struct buffer *body = buffer_join(SLICE_OF(request), NO_BYTES);
-    rpc_start(fs, &call, &answered, arbiter.node, (struct rpc_header){.op = RPC_PERMIT, .object = file->id}, body);
+    rpc_start(fs, &call, &answered, permits->arbiter, (struct rpc_header){.op = RPC_PERMIT, .object = file->id}, body);
     const err_t err = rpc_wait(&call, asked_at + PATIENCE);
-    if (!err && slice_get(buffer_slice(call.reply), &reply, sizeof reply) && reply.whole && recalls == permits->recalls)
-        keep_whole(file, reply.whole, asked_at);
+    const struct slice answer = buffer_slice(call.reply);
+    *reply = (struct permit_reply){.term = known.term};
+    if (!err)
+        memcpy(reply, answer.at, smaller(answer.bytes, sizeof *reply));
     permits->reads_from = 0;
-    if (request.access == PERMIT_READ && reply.has_waited)
+    if (request.access == PERMIT_READ && reply->has_waited)
         permits->reads_from = host_now() + smaller(READER_REST * (host_now() - asked_at), HEDGE_DELAY);
     rpc_end(fs, &call);
     buffer_drop(body);
     return err;
+}
+
+/* Blocks. */
+static err_t refresh(struct file *file)
+{
+    mutex_lock(&file->mutex);
+    const err_t err = file_refresh(file);
+    mutex_unlock(&file->mutex);
+    return err;
+}
+
+/* Blocks. Afterwards file->inode is at least of the permit's term. `whole` is kept only if no recall came meanwhile. */
+static err_t take_reply(struct file *file, struct permit_reply reply, uint32_t recalls, uint64_t asked_at)
+{
+    if (arbitration_of(&file->inode).term < reply.term)
+        TRY(refresh(file));
+    const bool is_current = !arbitration_of(&file->inode).is_closing && !term_has_ended(&file->inode, reply.term);
+    if (reply.whole && is_current && recalls == file->permits.recalls)
+        keep_whole(file, reply.whole, reply.term, asked_at);
+    return E_OK;
 }
 
 /* Any message from the node ends its silence. */
@@ -99,25 +125,45 @@ static bool has_been_silent(struct fs *fs, uint32_t node, uint64_t asked_at)
     return host_now() >= *since + SILENCE;
 }
 
+/* Two servers that cannot reach each other would otherwise keep replacing each other before either has its term. */
+static bool may_be_replaced(struct arbitration known, uint64_t known_since)
+{
+    return !known.is_closing || host_now() >= known_since + CLOSING_TIME;
+}
+
 /* Blocks. A reader that has held up a writer rests, or polling would turn each write into a commit. An arbiter is
  * replaced after PATIENCE in any case, since a node can keep sending while its answers are lost. */
-static err_t obtain(struct file *file, struct permit_request request)
+static err_t obtain(struct file *file, struct permit_request request, uint32_t *term)
 {
-    struct retry retry = retry_for(PATIENCE);
+    struct arbitration known = {0};
+    struct retry retry = {0};
+    uint64_t known_since = 0;
     if (request.access == PERMIT_READ && host_now() < file->permits.reads_from)
         pause_for(file->permits.reads_from - host_now());
     for (;;) {
+        struct permit_reply reply;
         TRY(find_arbiter(file));
-        const struct arbiter_name arbiter = arbiter_of(file);
         const uint64_t asked_at = host_now();
-        const err_t err = ask(file, arbiter, request);
+        const uint32_t recalls = file->permits.recalls;
+        if (!is_same(known, arbitration_of(&file->inode))) {
+            known = arbitration_of(&file->inode);
+            known_since = asked_at;
+            retry = retry_for(PATIENCE);
+        }
+        const err_t err = ask(file, known, request, &reply);
+        *term = reply.term;
         if (!err)
-            return E_OK;
-        if (err == E_BUSY || arbiter.node == file->fs->node) {
+            return take_reply(file, reply, recalls, asked_at);
+        if (err == E_CONFLICT)
+            TRY(refresh(file));
+        if (!is_same(known, arbitration_of(&file->inode)))
+            continue;
+        if (err == E_BUSY || known.arbiter.node == file->fs->node) {
             if (!retry_again(&retry))
                 return E_IO;
-        } else if (has_been_silent(file->fs, arbiter.node, asked_at) || !retry_again(&retry)) {
-            TRY(become_arbiter(file, arbiter.node));
+        } else if ((has_been_silent(file->fs, known.arbiter.node, asked_at) && may_be_replaced(known, known_since)) ||
+                   !retry_again(&retry)) {
+            TRY(become_arbiter(file, known));
         }
     }
 }
@@ -133,16 +179,19 @@ err_t permit_begin(struct file *file, enum permit_access access, struct permit_r
 {
     ASSERT(access != PERMIT_NONE && range.first <= range.last);
     err_t err = E_OK;
-    *permit = (struct permit){file->permits.recalls};
+    *permit = (struct permit){file->permits.recalls, file->permits.term};
     file->permits.calls++;
     if (permits_has_whole(file, access))
         return E_OK;
+    permit->term = NO_TERM;
     if (fs_has_level(file->fs, LEVEL_WRITE_PERMITS))
-        err = obtain(file, (struct permit_request){.range = range, .access = (uint8_t)access});
+        err = obtain(file, (struct permit_request){.range = range, .access = (uint8_t)access}, &permit->term);
     else
-        keep_whole(file, PERMIT_WRITE, host_now());
-    if (err == E_NO_ENTRY) /* the inode is gone, and has no writes to order */
+        keep_whole(file, PERMIT_WRITE, NO_TERM, host_now());
+    if (err == E_NO_ENTRY) { /* the inode is gone, and has no writes to order */
+        permit->term = NO_TERM;
         return E_OK;
+    }
     if (err)
         file->permits.calls--;
     return err;
@@ -164,6 +213,12 @@ void permits_close(struct file *file)
     struct buffer *body = buffer_join(SLICE_OF(request), NO_BYTES);
     rpc_notify(file->fs, file->permits.arbiter, (struct rpc_header){.op = RPC_PERMIT, .object = file->id}, body);
     buffer_drop(body);
+}
+
+void permits_note_inode(struct file *file, const struct inode *next)
+{
+    if (!slices_equal(file->inode.arbiter, next->arbiter))
+        file->permits.whole = PERMIT_NONE;
 }
 
 /* ---- recalls ---- */
@@ -194,14 +249,38 @@ static void recall_task(struct fs *fs)
     file_put(file);
 }
 
+static void give_up_permits(struct file *file)
+{
+    file->permits.recalls++;
+    file->permits.whole = PERMIT_NONE;
+    file->permits.arbiter_until = 0; /* the recall may be that of a new one */
+}
+
+/* Files that the present run has given a term of its own are not concerned. */
+static err_t end_earlier_runs(struct fs *fs, uint32_t node, uint32_t run)
+{
+    err_t err = E_OK;
+    for (struct file *file = fs->files.open; file; file = file->next) {
+        const struct arbiter_name arbiter = arbitration_of(&file->inode).arbiter;
+        if (arbiter.node != node || arbiter.run == run)
+            continue;
+        give_up_permits(file);
+        if (file->commit_at)
+            err = E_BUSY;
+    }
+    return err;
+}
+
 void permits_serve_recall(struct fs *fs, struct envelope *request)
 {
-    struct file *file = file_find(fs, request->header.object);
-    if (file) {
-        file->permits.recalls++;
-        file->permits.whole = PERMIT_NONE;
-        file->permits.arbiter_until = 0; /* the recall may be that of a new one */
+    const uint64_t object = request->header.object;
+    if (request->header.epoch == RECALL_OF_EARLIER_RUNS) {
+        rpc_reply(fs, request, end_earlier_runs(fs, (uint32_t)(object >> 32), (uint32_t)object), NULL);
+        return;
     }
+    struct file *file = file_find(fs, object);
+    if (file)
+        give_up_permits(file);
     if (!file || !file->commit_at) {
         rpc_reply(fs, request, E_OK, NULL);
         return;

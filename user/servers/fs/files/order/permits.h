@@ -7,21 +7,26 @@
  *
  * 1. The arbiter gives a permit only after it has recalled each other server whose ranges overlap, unless both only
  *    read or both only append. An append counts for the whole file. It serves the requests for one file in order.
- * 2. A permit is for one call. If it excludes nobody else, it is for the whole file and for PERMIT_TERM instead.
+ * 2. A permit is for one call. If it excludes nobody else, it is for the whole file and for PERMIT_TIME instead.
  * 3. A write whose permit is recalled before it has been buffered is committed before it returns.
  * 4. Each request names the server's *batch*, a token that changes only when all writes under earlier permits have been
  *    committed. A newer batch clears that server's ranges.
  * 5. Tables are not stored. An arbiter that has just restarted, or has replaced another, first recalls every server.
- * 6. A server that cannot be reached is given up after SILENCE, by when it has committed its writes or lost its lease.
- *    One that is only slow to commit is not, and the calls that wait for it fail. One that only reads is given up in
- *    any case, once its permit has ended.
- * 7. Only the order of uncommitted writes depends on permits. Commits are safe without them. */
+ * 6. A server that cannot be reached is given up after SILENCE, by when it has usually committed its writes. One that
+ *    is connected but does not answer is given up later, and one that only reads sooner.
+ * 7. These times decide only when the arbiter acts. Before it gives a permit that a server of rule 5 or 6 could
+ * violate, it fences that server in the inode (terms.h). The writes that the server still has are lost, and their
+ * programs are told. */
 #pragma once
 
-#include "files/inode.h"
+#include "files/order/terms.h"
 
-#define PERMIT_TERM (2 * SECOND)
-#define SILENCE     (4 * SECOND)
+#define PERMIT_TIME     (2 * SECOND)
+#define SILENCE         (4 * SECOND)
+#define RECALL_PATIENCE (PATIENCE / 2)
+
+/* Within the server, the error of a commit whose permit was of an earlier term. It has not taken effect. */
+#define TERM_ENDED E_NO_SESSION
 
 struct file;
 
@@ -34,17 +39,21 @@ struct PACKED permit_range {
 
 #define WHOLE_RANGE ((struct permit_range){0, UINT64_MAX})
 
-/* The body of RPC_PERMIT. E_BUSY: another server has not yet committed its writes. */
+/* The body of RPC_PERMIT. E_BUSY: the arbiter could not make way. E_CONFLICT: it has been replaced. Release 0.7 ends
+ * this and the reply before `term`. */
 struct PACKED permit_request {
     struct permit_range range;
     uint64_t batch;
     uint32_t run;   /* of the arbiter, from the inode */
     uint8_t access; /* PERMIT_NONE: the server has closed the file, and wants no answer */
+    uint32_t term;  /* these two: from the inode */
+    uint8_t is_closing;
 };
 
 struct PACKED permit_reply {
     uint8_t whole;      /* the enum permit_access for the whole file */
     uint8_t has_waited; /* for a recall */
+    uint32_t term;
 };
 
 /* Of an open file. */
@@ -52,6 +61,7 @@ struct permits {
     uint8_t whole; /* its access to the whole file, until `whole_until` and in that generation of the lease */
     uint64_t whole_until;
     uint32_t lease;
+    uint32_t term;          /* of `whole` */
     uint64_t arbiter_until; /* for which the arbiter in file->inode counts as current */
     uint32_t arbiter;       /* the node that was asked last, or 0 */
     uint64_t batch;         /* 0: the next request begins one */
@@ -65,18 +75,20 @@ struct permits {
 
 struct permit {
     uint32_t recalls;
+    uint32_t term; /* for the origin of the change */
 };
 
 /* permits.c. The inode part for a regular file that this server creates. Blocks. */
 struct slice permits_arbiter_part(struct fs *fs);
-/* Then no other node has uncommitted writes that matter for this access. */
+/* Then no other node has uncommitted writes that matter for this access, unless a newer inode has another term. */
 bool permits_has_whole(const struct file *file, enum permit_access access);
 /* Blocks; the caller does not hold the file's mutex. Afterwards other nodes have committed their earlier writes to the
  * range. After a success the caller must call permit_end. */
 err_t permit_begin(struct file *file, enum permit_access access, struct permit_range range, struct permit *permit);
 /* False: the permit was recalled, so a write under it must be committed at once. */
 bool permit_end(struct file *file, struct permit permit);
-void permits_end_batch(struct file *file); /* its buffered writes are committed or dropped */
+void permits_note_inode(struct file *file, const struct inode *next); /* before it replaces file->inode */
+void permits_end_batch(struct file *file);                            /* its buffered writes are committed or dropped */
 void permits_close(struct file *file);
 void permits_serve_recall(struct fs *fs, struct envelope *request); /* takes the request */
 

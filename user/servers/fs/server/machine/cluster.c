@@ -213,6 +213,44 @@ err_t host_lock_newest(struct fs *fs, struct lock_name name, uint64_t *fence)
     return E_OK;
 }
 
+static err_t list_held(const char *kind, struct node_set *held)
+{
+    struct cluster_lock rows[CLUSTER_LOCK_LIST_ROWS_MAX / sizeof(struct cluster_lock)];
+    char prefix[sizeof(struct lock_name) + 1], after[CLUSTER_LOCK_LIST_LAST_MAX + 1];
+    char last[sizeof after];
+    base_format(prefix, sizeof prefix, "%s/", fs_lock_name(kind, 0, 0).text);
+    const size_t length = strlen(prefix);
+    memcpy(last, prefix, length + 1);
+    for (uint32_t bytes = 1; bytes && strncmp(last, prefix, length) == 0;) {
+        memcpy(after, last, sizeof after);
+        TRY(UNLOCKED(cluster_lock_list(SERVICE, after, last, rows, sizeof rows, &bytes)));
+        for (size_t i = 0; i < bytes / sizeof *rows; i++) {
+            const uint64_t node = strncmp(rows[i].name, prefix, length) ? 0 : strtoull(rows[i].name + length, NULL, 10);
+            if (rows[i].holders && node && node <= CLUSTER_NODES_MAX)
+                node_set_add(held, (uint32_t)node);
+        }
+    }
+    return E_OK;
+}
+
+/* It reads each lock or lists all, whichever takes fewer reads. */
+err_t host_locks_keep_held(struct fs *fs, const char *kind, struct node_set *nodes)
+{
+    struct node_set held = {0};
+    if (node_set_count(nodes) > 1 + node_count / (CLUSTER_LOCK_LIST_ROWS_MAX / sizeof(struct cluster_lock))) {
+        TRY(list_held(kind, &held));
+    } else {
+        EACH_NODE_OF (node, nodes) {
+            uint64_t fence;
+            TRY(host_lock_newest(fs, fs_lock_name(kind, 0, node), &fence));
+            if (fence)
+                node_set_add(&held, node);
+        }
+    }
+    node_set_intersect(nodes, &held);
+    return E_OK;
+}
+
 void host_lock_await_loss(struct fs *fs, struct grant grant)
 {
     UNLOCKED(os_fence_lost(grant.handle, DEADLINE_NEVER));

@@ -1,0 +1,354 @@
+/* One case for each rule of files/order/terms.h. No node loses its lease unless a case says so, as with a long one. */
+#include "sim.h"
+
+#define NODES 4u
+
+static struct opener openers[NODES + 1];
+static bool strips_terms; /* from node 2's requests, as if it ran release 0.7 */
+static uint64_t stalled_until;
+
+static uint64_t delay_of(uint32_t from, const struct envelope *e)
+{
+    if (from == 2 && e->header.op == RPC_PERMIT && strips_terms)
+        e->body->bytes = offsetof(struct permit_request, term);
+    if (from == 2 && e->header.op >= RPC_READ && host_now() < stalled_until)
+        return stalled_until - host_now();
+    return 0;
+}
+
+static struct slice text(const char *string)
+{
+    return (struct slice){string, strlen(string)};
+}
+
+static void open_on(uint32_t node)
+{
+    OK(opener_open(on(node), "file", OPEN_READ | OPEN_WRITE | OPEN_CREATE, 0644, NO_FENCE, &openers[node]));
+}
+
+static void write_on(uint32_t node, uint64_t offset, const char *string)
+{
+    OK(opener_write(&openers[node], offset, text(string), NO_ORIGIN));
+}
+
+static void sync_on(uint32_t node, uint64_t offset, const char *string)
+{
+    write_on(node, offset, string);
+    OK(opener_sync(&openers[node]));
+}
+
+static void begin_case(uint32_t arbiter)
+{
+    path_remove(on(1), "file", false);
+    open_on(arbiter);
+    for (uint32_t node = 1; node <= NODES; node++)
+        if (node != arbiter)
+            open_on(node);
+    await_health(on(1));
+}
+
+static void end_case(const char *expected)
+{
+    memset(world.links, 0, sizeof world.links);
+    pause_for(larger(world.nodes[2].resumes_at, host_now()) - host_now());
+    await_health(on(1));
+    for (uint32_t node = 1; node <= NODES; node++)
+        OK(opener_close(&openers[node]));
+    expect_file(on(1), "file", text(expected));
+}
+
+static void restart(uint32_t node)
+{
+    power_off(node);
+    power_on(node);
+    pause_for(SECOND);
+    open_on(node);
+}
+
+static uint32_t term_now(void)
+{
+    struct inode inode;
+    OK(path_lookup(on(3), "file", &inode));
+    const uint32_t term = arbitration_of(&inode).term;
+    value_drop(inode.value);
+    return term;
+}
+
+/* The others notice that at once. */
+static void pause_writer(uint64_t duration)
+{
+    pause_node(2, duration);
+    for (uint32_t node = 1; node <= NODES; node++)
+        cut_link(node, 2, node != 2);
+}
+
+static void resume_writer(void)
+{
+    pause_for(world.nodes[2].resumes_at - host_now());
+    memset(world.links, 0, sizeof world.links);
+}
+
+static void cut_link_loses_nothing(uint32_t arbiter)
+{
+    begin_case(arbiter);
+    cut_link(2, 3, true);
+    for (uint32_t round = 0; round < 3; round++) {
+        write_on(2, 0, "older, and longer");
+        sync_on(3, 0, "newer");
+        OK(opener_sync(&openers[2]));
+        expect_file(on(1), "file", text("newer, and longer"));
+    }
+    end_case("newer, and longer");
+}
+
+static err_t call_write(struct opener *o)
+{
+    return opener_write(o, 9, text("gap"), NO_ORIGIN);
+}
+
+static err_t call_truncate(struct opener *o)
+{
+    return opener_truncate(o, 9, NO_ORIGIN);
+}
+
+static err_t call_allocate(struct opener *o)
+{
+    return allocate_range(o, ALLOCATE_PUNCH, 0, 1);
+}
+
+static err_t call_read(struct opener *o)
+{
+    char found[1];
+    uint32_t count;
+    return opener_read(o, 0, found, sizeof found, &count);
+}
+
+static err_t call_stat(struct opener *o)
+{
+    return opener_attributes(o, &(struct file_attributes){0});
+}
+
+static err_t call_seek(struct opener *o)
+{
+    return opener_seek(o, 0, SEEK_CUR);
+}
+
+static err_t call_chmod(struct opener *o)
+{
+    return opener_change(o, CHANGE_MODE, &(struct file_attributes){.mode = 0600}, (struct writer){0}, NULL);
+}
+
+static err_t call_lock(struct opener *o)
+{
+    return lock_range(o, FILE_LOCK_EXCLUSIVE, 0, 0);
+}
+
+static void paused_writer_is_fenced(uint32_t arbiter, err_t (*next_call)(struct opener *))
+{
+    begin_case(arbiter);
+    write_on(2, 0, "older");
+    pause_writer(2 * PATIENCE);
+    sync_on(3, 0, "new");
+    resume_writer();
+    expect_file(on(2), "file", text("new"));
+    EXPECT_ERROR(next_call(&openers[2]), E_IO);
+    EXPECT_ERROR(opener_sync(&openers[2]), E_IO);
+    sync_on(2, 3, "!");
+    end_case("new!");
+}
+
+/* Node 2's permit is for a range that nobody else wants. */
+static void writer_of_other_bytes_is_spared(void)
+{
+    begin_case(1);
+    write_on(3, 0, "a");
+    write_on(2, 1, "b");
+    pause_writer(2 * PATIENCE);
+    pause_for(2 * SILENCE);
+    sync_on(3, 0, "c");
+    resume_writer();
+    OK(opener_sync(&openers[2]));
+    end_case("cb");
+}
+
+/* Node 4 can be reached, so it commits before node 2 is fenced. */
+static void term_spares_other_writers(void)
+{
+    begin_case(1);
+    write_on(3, 0, "a");
+    write_on(2, 0, "b");
+    pause_writer(2 * PATIENCE);
+    pause_for(SILENCE);
+    write_on(4, 1, "d");
+    sync_on(3, 0, "c");
+    OK(opener_sync(&openers[4]));
+    resume_writer();
+    EXPECT_ERROR(opener_sync(&openers[2]), E_IO);
+    end_case("cd");
+}
+
+/* Node 1 tidies its tables meanwhile, and perhaps restarts. */
+static void long_pause_is_not_forgotten(bool restarts)
+{
+    begin_case(1);
+    write_on(2, 0, "older");
+    pause_writer(20 * PATIENCE);
+    if (restarts)
+        restart(1);
+    for (uint32_t i = 0; i < 3; i++) {
+        pause_for(4 * PATIENCE);
+        OK(write_file(on(1), "other", 0, text("x")));
+    }
+    sync_on(3, 0, "new");
+    resume_writer();
+    EXPECT_ERROR(opener_sync(&openers[2]), E_IO);
+    end_case("new");
+}
+
+static void idle_writer_is_tidied(void)
+{
+    begin_case(1);
+    sync_on(2, 0, "idle");
+    pause_for(4 * PATIENCE);
+    OK(write_file(on(1), "other", 0, text("x")));
+    pause_for(SECOND);
+    for (uint32_t i = 0; i < PERMIT_BUCKETS; i++)
+        EXPECT(!on(1)->files.permit_tables[i]);
+    end_case("idle");
+}
+
+/* Node 2 has not heard the recall of its permit, and its clock says that it still has it. */
+static void keep_old_permit(void)
+{
+    sync_on(2, 0, "first");
+    const struct permits before = openers[2].file->permits;
+    pause_writer(2 * SILENCE);
+    write_on(3, 0, "second");
+    resume_writer();
+    write_on(3, 0, "second");
+    openers[2].file->permits = before;
+    openers[2].file->permits.whole_until = host_now() + PERMIT_TIME;
+}
+
+static void old_permit_misleads_no_call(void)
+{
+    struct file_attributes attributes = {.modified_ns = SECOND};
+    begin_case(1);
+    keep_old_permit();
+    OK(opener_truncate(&openers[2], 2, NO_ORIGIN));
+    end_case("se");
+    begin_case(1);
+    keep_old_permit();
+    OK(opener_change(&openers[2], CHANGE_MODIFIED, &attributes, (struct writer){0}, NULL));
+    end_case("second");
+    OK(path_describe(on(1), "file", &attributes));
+    EXPECT(attributes.modified_ns == SECOND);
+    for (uint32_t by_path = 0; by_path < 2; by_path++) {
+        begin_case(1);
+        keep_old_permit();
+        OK(by_path ? path_describe(on(2), "file", &attributes) : opener_attributes(&openers[2], &attributes));
+        EXPECT(attributes.bytes == strlen("second"));
+        end_case("second");
+    }
+}
+
+/* Only the first file needs a new term. Node 2 may be lost without knowing it. */
+static void restart_continues_terms(bool loses_writer)
+{
+    struct file_attributes attributes;
+    begin_case(1);
+    OK(write_file(on(1), "other", 0, text("x")));
+    if (loses_writer) {
+        sync_on(2, 0, "old");
+        write_on(2, 0, "older");
+        pause_writer(3 * PATIENCE);
+        world.nodes[2].unaware = true;
+        revoke_lease(2);
+    }
+    restart(1);
+    pause_for(PATIENCE);
+    OK(write_file(on(3), "other", 0, text("y")));
+    pause_for(SECOND);
+    OK(opener_attributes(&openers[3], &attributes));
+    EXPECT(term_now() == FIRST_TERM);
+    if (loses_writer) {
+        resume_writer();
+        EXPECT_ERROR(opener_sync(&openers[2]), E_IO);
+        world.nodes[2].unaware = false;
+    }
+    sync_on(3, 0, "new");
+    end_case("new");
+}
+
+/* Node 2 answers the restarted arbiter, but cannot commit yet. */
+static void restart_awaits_slow_writer(void)
+{
+    begin_case(1);
+    OK(write_file(on(1), "other", 0, text("x")));
+    write_on(2, 0, "older");
+    stalled_until = host_now() + RECALL_PATIENCE;
+    restart(1);
+    OK(write_file(on(3), "other", 0, text("y")));
+    pause_for(SECOND);
+    sync_on(3, 0, "new");
+    end_case("newer");
+}
+
+static void slow_writer_of_earlier_release_is_awaited(void)
+{
+    begin_case(1);
+    strips_terms = true;
+    write_on(2, 0, "older");
+    stalled_until = host_now() + PATIENCE * 3 / 4;
+    const err_t err = opener_write(&openers[3], 0, text("new"), NO_ORIGIN);
+    EXPECT(err == E_IO || (!err && !openers[2].file->commit_at));
+    EXPECT(term_now() == FIRST_TERM);
+    strips_terms = false;
+    (void)opener_sync(&openers[2]);
+    sync_on(3, 0, "later");
+    end_case("later");
+}
+
+/* Release 0.7 replaces an arbiter with one swap, and then recalls the writers. */
+static void arbiter_of_earlier_release_fences_nobody(void)
+{
+    struct inode inode;
+    begin_case(1);
+    restart(1);
+    write_on(2, 0, "kept");
+    EXPECT(term_now() > FIRST_TERM);
+    OK(path_lookup(on(4), "file", &inode));
+    inode.arbiter = SLICE_OF(on(4)->files.as_arbiter);
+    OK(inode_swap(on(4), &inode, UNSEEN, NULL));
+    value_drop(inode.value);
+    OK(opener_sync(&openers[2]));
+    end_case("kept");
+}
+
+void scenario_terms(void)
+{
+    static err_t (*const calls[])(struct opener *) = {call_write, call_truncate, call_allocate, call_read,
+                                                      call_stat,  call_seek,     call_chmod,    call_lock};
+    world.level = LEVEL_WRITE_TERMS - 1;
+    start_cluster(NODES, 16 << 20, false);
+    world.delay_of = delay_of;
+    slow_writer_of_earlier_release_is_awaited();
+    arbiter_of_earlier_release_fences_nobody();
+    paused_writer_is_fenced(2, call_write);
+    long_pause_is_not_forgotten(true);
+    world.level = TABLES_LEVEL_NOW;
+    for (uint32_t arbiter = 1; arbiter <= 3; arbiter++)
+        cut_link_loses_nothing(arbiter);
+    for (size_t i = 0; i < sizeof calls / sizeof *calls; i++)
+        paused_writer_is_fenced(1 + (uint32_t)below(3), calls[i]);
+    writer_of_other_bytes_is_spared();
+    term_spares_other_writers();
+    long_pause_is_not_forgotten(false);
+    long_pause_is_not_forgotten(true);
+    idle_writer_is_tidied();
+    old_permit_misleads_no_call();
+    restart_continues_terms(false);
+    restart_continues_terms(true);
+    restart_awaits_slow_writer();
+    expect_no_garbage(on(1), 0);
+}

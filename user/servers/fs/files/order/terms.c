@@ -1,0 +1,95 @@
+/* Reads and begins the terms of files. terms.h has the rules. */
+#include "files/order/terms.h"
+#include "heal/heal.h"
+#include "quorum/broadcast.h"
+#include "quorum/lease.h"
+
+#define RECALL_INTERVAL (5 * SECOND) /* between two attempts to recall the permits of earlier runs */
+
+struct arbitration arbitration_of(const struct inode *inode)
+{
+    struct arbitration found = {.term = FIRST_TERM};
+    if (!slice_get(inode->arbiter, &found, sizeof found))
+        (void)slice_get(inode->arbiter, &found.arbiter, sizeof found.arbiter);
+    return found;
+}
+
+bool term_has_ended(const struct inode *inode, uint64_t term)
+{
+    if (inode->arbiter.bytes < sizeof(struct arbitration) || term == NO_TERM)
+        return false;
+    const uint32_t current = arbitration_of(inode).term;
+    return current != FIRST_TERM && current != term;
+}
+
+/* Blocks. E_AGAIN: the inode has changed meanwhile. */
+static err_t try_begin(struct fs *fs, uint64_t id, uint32_t *term)
+{
+    struct inode inode;
+    TRY(inode_read(fs, id, &inode));
+    const struct arbitration before = arbitration_of(&inode);
+    const struct arbitration next = {fs->files.as_arbiter, (uint32_t)larger(before.term, *term) + 1, false};
+    err_t err = E_CONFLICT;
+    if (before.arbiter.node == fs->node) {
+        inode.arbiter = SLICE_OF(next);
+        err = inode_swap(fs, &inode, UNSEEN, NULL);
+        if (err == E_CONFLICT)
+            err = E_AGAIN;
+    }
+    value_drop(inode.value);
+    TRY(err);
+    ASSERT(next.term > FIRST_TERM);
+    *term = next.term;
+    return E_OK;
+}
+
+err_t term_begin(struct fs *fs, uint64_t id, uint32_t *term)
+{
+    struct retry retry = retry_for(CONTENTION_PATIENCE);
+    TRY(volume_open(fs)); /* a request can reach a restarted server before the roster does */
+    while (retry_again(&retry)) {
+        const err_t err = try_begin(fs, id, term);
+        if (err != E_AGAIN)
+            return err;
+    }
+    return E_IO;
+}
+
+/* ---- earlier runs ---- */
+
+/* Blocks. The writes of a server that has lost its lease cannot be committed in a later epoch (quorum/lease.c). */
+static err_t recall_earlier_runs(struct fs *fs)
+{
+    const struct rpc_header header = {.op = RPC_RECALL_PERMITS,
+                                      .epoch = RECALL_OF_EARLIER_RUNS,
+                                      .object = (uint64_t)fs->node << 32 | fs->files.as_arbiter.run};
+    struct node_set servers, lost;
+    if (!fs_has_level(fs, LEVEL_WRITE_TERMS))
+        return E_NOT_SUPPORTED;
+    TRY(lease_find_servers(fs, &servers, &lost));
+    struct broadcast b = broadcast_begin(fs, header, NO_BYTES, servers);
+    broadcast_through_forwarders(&b);
+    broadcast_directly(&b, RPC_PATIENCE);
+    broadcast_around(&b);
+    broadcast_end(&b);
+    node_set_unite(&lost, &b.unanswered);
+    TRY(lease_keep_holders(fs, &b.unanswered));
+    if (!node_set_is_empty(&b.unanswered))
+        return E_BUSY;
+    return node_set_is_empty(&lost) ? E_OK : lease_fence_others(fs);
+}
+
+static void earlier_runs_task(struct fs *fs)
+{
+    fs->files.earlier_runs.have_ended = recall_earlier_runs(fs) == E_OK;
+    fs->files.earlier_runs.recall_at = host_now() + RECALL_INTERVAL;
+}
+
+bool terms_continue_earlier_runs(struct fs *fs)
+{
+    if (!fs->files.earlier_runs.have_ended && host_now() >= fs->files.earlier_runs.recall_at) {
+        fs->files.earlier_runs.recall_at = DEADLINE_NEVER;
+        host_spawn(fs, earlier_runs_task);
+    }
+    return fs->files.earlier_runs.have_ended;
+}
