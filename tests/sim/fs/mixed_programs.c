@@ -152,9 +152,9 @@ static err_t synced(struct program *p, err_t result)
     EXPECT(result != E_QUOTA);
     if (!result)
         history_confirm(&p->actor);
-    else if (p->opener.failures_told_to_sync != p->losses_reported)
+    else if (p->opener.file->failures != p->losses_reported)
         history_report_loss(&p->actor);
-    p->losses_reported = p->opener.failures_told_to_sync;
+    p->losses_reported = p->opener.file->failures;
     return result;
 }
 
@@ -341,7 +341,7 @@ static void run_program(struct fs *fs, const struct program *survivor)
     if (err)
         return;
     p.buffer = host_resize(NULL, file->starts[file->cells]);
-    p.losses_reported = p.opener.failures_told_to_sync;
+    p.losses_reported = p.opener.file->failures;
     if (survivor)
         review(fs, &p, "resume", map_resume(&survivor->view, &p.opener, SPAN_BYTES_MAX, &p.view));
     while (!mixed.is_stopping && below(25)) {

@@ -111,11 +111,13 @@ struct fs {
 
     struct {
         struct file *open;
+        struct opening *openings; /* see files/uses.h */
         struct kept_state *kept_states;
         size_t buffered_bytes;
         struct combiner *combiners;
         size_t offered_bytes; /* the memory of the offers that they hold */
         struct arbiter_name as_arbiter;
+        uint32_t recalls; /* of the permits for any file */
         struct permit_table *permit_tables[PERMIT_BUCKETS], *tables_without_task;
         uint64_t tidy_at; /* those tables, or later. DEADLINE_NEVER: a task is doing it */
         struct {
@@ -167,6 +169,7 @@ struct fs {
         bool is_crowded; /* see accounts/space_share.c */
         struct sharer *sharers;
         struct array holders;  /* see accounts/holdings.c */
+        struct array removals; /* see accounts/removals.c */
         uint32_t last_refuser; /* the account or group whose quota has refused a change last */
         uint64_t reading_time; /* that the last reading of usage took */
         uint64_t waits_until;  /* for a first reading of usage; 0: the last one succeeded */

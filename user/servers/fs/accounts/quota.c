@@ -3,7 +3,7 @@
  *
  * 1. A server reads a payer's usage from the stores, and adds its own uncommitted data and what fallocate has
  *    promised. It then admits its share of what is left, for a few seconds, without asking again.
- * 2. It refuses only after a new reading, so what was deleted is free at once.
+ * 2. It refuses only after a new reading, so what was removed on any node is free at once (removals.h).
  * 3. While the stores cannot tell, it goes on from the payer's tally (tally.c). Without a reading of its own it first
  *    waits for one, up to FIRST_PATIENCE for all payers together.
  * 4. A change that adds nothing is always admitted.
@@ -12,10 +12,10 @@
  * Servers do not see each other's shares and uncommitted writes, so together they can exceed a limit by those. */
 #include "accounts/quota.h"
 #include "accounts/promises.h"
+#include "accounts/removals.h"
 #include "accounts/reserve.h"
 #include "accounts/space_share.h"
 #include "accounts/tally.h"
-#include "heal/heal.h"
 
 #define LIMITS_LIFETIME   SECOND
 #define SHARE_LIFETIME    (5 * SECOND)
@@ -166,15 +166,25 @@ static bool renew_share(struct fs *fs, struct payer *p, const uint64_t wanted[QU
     return covers(p->share, wanted);
 }
 
+struct spending {
+    struct fs *fs;
+    struct payer *payer;
+    const uint64_t *wanted;
+};
+
+static bool fits_now(void *context)
+{
+    const struct spending *s = context;
+    refresh_limits(s->fs, s->payer);
+    return renew_share(s->fs, s->payer, s->wanted);
+}
+
 static err_t spend(struct fs *fs, struct payer *p, const uint64_t wanted[QUOTA_RESOURCES])
 {
     mutex_lock(&p->mutex);
     bool fits = (host_now() < p->share_until && covers(p->share, wanted)) || renew_share(fs, p, wanted);
-    if (!fits) {
-        reaper_flush(fs);
-        refresh_limits(fs, p);
-        fits = renew_share(fs, p, wanted);
-    }
+    if (!fits)
+        fits = removals_make_room(fs, p->user, fits_now, &(struct spending){fs, p, wanted});
     for (uint32_t i = 0; fits && i < QUOTA_RESOURCES; i++) {
         ASSERT(p->share[i] >= wanted[i]);
         p->share[i] -= wanted[i];

@@ -11,7 +11,7 @@
 #include "accounts/space_share.h"
 #include "accounts/promises.h"
 #include "accounts/quota.h"
-#include "heal/heal.h"
+#include "accounts/removals.h"
 #include "store/store.h"
 
 #include <base/shares.h>
@@ -121,12 +121,27 @@ static err_t renew_part(struct fs *fs, struct sharer *s, uint64_t bytes)
     return bytes > free_space_usable(space, FOR_ACCOUNT) ? E_FULL : E_QUOTA;
 }
 
+struct spending {
+    struct fs *fs;
+    struct sharer *sharer;
+    uint64_t bytes;
+    err_t refusal;
+};
+
+static bool fits_now(void *context)
+{
+    struct spending *s = context;
+    s->refusal = renew_part(s->fs, s->sharer, s->bytes);
+    return s->refusal == E_OK;
+}
+
 static err_t spend(struct fs *fs, struct sharer *s, uint64_t bytes)
 {
     ASSERT(s->mutex.held);
     if ((host_now() >= s->part_until || bytes > s->part) && renew_part(fs, s, bytes) != E_OK) {
-        reaper_flush(fs);
-        TRY(renew_part(fs, s, bytes));
+        struct spending spending = {fs, s, bytes, E_OK};
+        if (!removals_make_room(fs, s->user, fits_now, &spending))
+            return spending.refusal;
     }
     s->part -= bytes;
     s->held += bytes;

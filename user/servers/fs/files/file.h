@@ -8,6 +8,7 @@
 #include "files/order/permits.h"
 
 #define FILE_SIZE_KEPT UINT64_MAX /* for file_resize and file_commit_chosen */
+#define OFFSET_UNKNOWN UINT64_MAX
 
 struct byte_range {
     uint32_t start, end;
@@ -49,7 +50,15 @@ struct allocation {
 /* What becomes of one batch of buffered writes. The file and each opener that has written to it hold a reference. */
 struct outcome {
     uint32_t refs;
-    err_t loss; /* not E_OK: they were dropped */
+    err_t loss;           /* not E_OK: they were dropped */
+    uint64_t appended_at; /* the offset of the first append, once they are committed; else OFFSET_UNKNOWN */
+    uint64_t promised_at; /* the one that a program was told before that, or OFFSET_UNKNOWN */
+};
+
+/* Where a write is among the buffered ones. */
+struct write_place {
+    struct outcome *outcome; /* a reference, or NULL */
+    uint64_t appended_end;   /* of an append, from `appended_at` */
 };
 
 struct file_grant {
@@ -80,11 +89,13 @@ struct file {
     struct promise promise;
     struct allocation allocation;
     struct origin origin;    /* of the uncommitted writes */
+    bool can_withdraw;       /* they are only the write of the call in progress, which repeats it after TERM_ENDED */
     struct outcome *outcome; /* of them; NULL if there are none */
     struct uploads uploads;
     bool uploaded;
     uint32_t upload_generation; /* of the first uploaded block */
     uint32_t failures;          /* commits that lost writes */
+    uint32_t fenced_failures;   /* those for a lost lock or an old token, which concern only their own writers */
     err_t last_failure;
     struct saved_pieces *saved_pieces; /* for journal/contents.c; may be NULL */
 
@@ -167,10 +178,11 @@ void blocks_clear(struct file *file, bool delete_uploaded); /* pinned pages stay
 err_t manifest_build(struct file *file, struct tree_change *change, struct array *scratch);
 
 /* commit.c. `offset` FILE_OFFSET_OWN appends. It also fails if it has to commit earlier writes, and they are lost. */
-err_t file_buffer_write(struct file *file, uint64_t offset, struct slice data, struct origin origin);
-err_t file_commit(struct file *file);            /* the writes */
-void file_drop_fenced_writes(struct file *file); /* if it is known that they cannot be committed */
-void outcome_drop(struct outcome *outcome);      /* accepts NULL */
+err_t file_buffer_write(struct file *file, uint64_t offset, struct slice data, struct origin origin,
+                        struct write_place *written); /* is replaced once the write is buffered; may be NULL */
+err_t file_commit(struct file *file);                 /* the writes */
+void file_drop_fenced_writes(struct file *file);      /* if it is known that they cannot be committed */
+void write_place_set(struct write_place *written, struct write_place from);
 /* Without the mutex. For a sync: waits for the other syncs that are likely to share its commit, or for that commit. */
 void file_gather_syncs(struct file *file);
 /* For a combiner's copy of a file, which has the blocks of the offers. Makes one attempt. */
@@ -208,5 +220,8 @@ err_t locks_guard(struct file *file, uint64_t token, uint64_t task, uint64_t anc
 bool lock_is_parked(const struct range_lock *lock);
 struct lock_count locks_count(const struct inode *inode);
 void locks_release(struct file *file, uint64_t opener);
-/* Another node removed a lock of this node from the inode, because its grant had ended. */
-bool locks_lost(const struct file *file);
+/* How many locks of this node another node has removed from the inode, because their grants had ended. */
+uint32_t locks_lost(const struct file *file);
+bool locks_lost_by(const struct file *file, uint64_t opener);
+/* The same number, or 0 if that opener's writes may rely on one of them. */
+uint32_t locks_lost_by_others(const struct file *file, uint64_t opener, uint32_t user);

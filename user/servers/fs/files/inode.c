@@ -7,6 +7,7 @@
 
 #define PARTS          (sizeof((struct inode *)0)->parts / sizeof(struct slice))
 #define REQUIRED_PARTS 5u
+#define CLOCK_SKEW_MAX (2 * SECOND) /* between two nodes, up to which no time of a file goes back */
 
 struct inode inode_new(uint32_t type, uint32_t mode)
 {
@@ -100,9 +101,28 @@ err_t inode_create(struct fs *fs, uint64_t id, const struct inode *inode, struct
     return err;
 }
 
+/* If the earlier time is further ahead than another node's clock can be, the date has been set back. */
+static uint64_t time_after(uint64_t earlier_ns, uint64_t wanted_ns)
+{
+    const bool is_later = earlier_ns >= wanted_ns && earlier_ns < host_calendar_time() + CLOCK_SKEW_MAX;
+    return is_later ? earlier_ns + 1 : wanted_ns;
+}
+
+void inode_mark_written(struct inode_fields *fields, uint64_t written_ns)
+{
+    const bool was_set_ahead = fields->modified_ns > fields->changed_ns;
+    fields->modified_ns = was_set_ahead ? written_ns : time_after(fields->modified_ns, written_ns);
+    fields->changed_ns = time_after(fields->changed_ns, written_ns);
+}
+
 void inode_mark_modified(struct inode *inode)
 {
-    inode->fields.modified_ns = inode->fields.changed_ns = host_calendar_time();
+    inode_mark_written(&inode->fields, host_calendar_time());
+}
+
+void inode_mark_changed(struct inode *inode)
+{
+    inode->fields.changed_ns = time_after(inode->fields.changed_ns, host_calendar_time());
 }
 
 err_t inode_change(struct inode *inode, const struct attribute_change *change)
@@ -110,7 +130,7 @@ err_t inode_change(struct inode *inode, const struct attribute_change *change)
     struct file_attributes a = inode_attributes(inode), values = *change->values;
     uint32_t which = change->which;
     TRY(vfs_ids_check_change(change->ids, &a, &which, &values));
-    TRY(vfs_change(change->user, which, &values, host_calendar_time(), &a));
+    TRY(vfs_change(change->user, which, &values, time_after(a.changed_ns, host_calendar_time()), &a));
     inode->fields.mode = (uint16_t)a.mode;
     inode->fields.user = a.user;
     inode->fields.group = a.group;

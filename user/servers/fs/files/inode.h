@@ -53,7 +53,8 @@ struct writer {
 struct origin {
     struct fence fence;
     struct writer writer;
-    uint32_t clears_set_ids; /* a boolean without padding, since origins are compared as bytes */
+    uint16_t clears_set_ids; /* a boolean without padding, since origins are compared as bytes */
+    uint16_t foreign_losses; /* how many of the node's locks on the file were lost that are not this writer's */
     uint32_t term;           /* of its permit; see order/terms.h */
 };
 
@@ -115,7 +116,10 @@ err_t inode_read(struct fs *fs, uint64_t id, struct inode *inode);
 /* Replaces inode->value in its register. */
 err_t inode_swap(struct fs *fs, const struct inode *inode, struct terms terms, struct value **result);
 err_t inode_create(struct fs *fs, uint64_t id, const struct inode *inode, struct value **result);
+/* These move no time back, although another node may have committed a later write, or have a clock that is ahead. */
+void inode_mark_written(struct inode_fields *fields, uint64_t written_ns);
 void inode_mark_modified(struct inode *inode);
+void inode_mark_changed(struct inode *inode);
 /* An error leaves the inode as it is. The swap that follows compares the owner that was checked. */
 err_t inode_change(struct inode *inode, const struct attribute_change *change);
 const struct link *inode_find_link(const struct inode *inode, uint64_t link);

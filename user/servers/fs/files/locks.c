@@ -4,12 +4,16 @@
  * Every lock is also entered in the inode, which decides between byte ranges. A new holder removes the entries in its
  * way whose grants have ended. That fences their holders, because a commit compares the whole inode.
  *
+ * A lost lock fences the reads and writes of its opener. It also fences the writes of the same account's other openers
+ * on that node, unless they have locks of their own. The command that `flock` runs relies on the lock in that way.
+ *
  * While a task waits in a checkpoint, the inode has *parked* copies of its locks. They bind all but that task, for as
  * long as the inode exists that they name in place of a grant. An undo parks *guards* on the whole of each file that it
  * touches. Two undos can guard one file, since at most one of them may change it.
  *
  * The server takes these locks with CLUSTER_FOR_CLIENTS, so the kernel does not freeze it and its replicas. */
 #include "accounts/holdings.h"
+#include "files/uses.h"
 #include "mappings/mapped.h"
 #include "quorum/handover.h"
 
@@ -82,13 +86,65 @@ static bool lists_grant(struct slice locks, uint64_t server, uint64_t grant)
     return false;
 }
 
-bool locks_lost(const struct file *file)
+static bool is_lost(const struct file *file, const struct range_lock *own)
+{
+    return !lists_grant(file->inode.locks, own->server, own->grant);
+}
+
+uint32_t locks_lost(const struct file *file)
+{
+    uint32_t count = 0;
+    EACH (const struct range_lock, own, file->locks) {
+        if (is_lost(file, own))
+            count++;
+    }
+    return count;
+}
+
+bool locks_lost_by(const struct file *file, uint64_t opener)
 {
     EACH (const struct range_lock, own, file->locks) {
-        if (!lists_grant(file->inode.locks, own->server, own->grant))
+        if (own->opener == opener && is_lost(file, own))
             return true;
     }
     return false;
+}
+
+uint32_t locks_lost_by_others(const struct file *file, uint64_t opener, uint32_t user)
+{
+    bool has_lock = false, may_rely = false;
+    EACH (const struct range_lock, own, file->locks) {
+        has_lock |= own->opener == opener && !is_mapping(own);
+        may_rely |= is_lost(file, own) && uses_is_by(file, own->opener, user);
+    }
+    if (has_lock ? locks_lost_by(file, opener) : may_rely)
+        return 0;
+    return locks_lost(file);
+}
+
+/* The stores to a mapping belong to no opener, so any lost lock may be theirs. */
+static bool has_lost_before(const struct file *file, const struct range_lock *wanted)
+{
+    EACH (const struct range_lock, own, file->locks) {
+        const bool is_of_process = own->owner == wanted->owner && own->owner != FILE_LOCK_FLOCK;
+        if ((own->opener == wanted->opener || is_of_process || is_mapping(wanted)) && is_lost(file, own))
+            return true;
+    }
+    return false;
+}
+
+static void add_held_locks(const struct file *file, struct array *locks)
+{
+    EACH (const struct range_lock, own, file->locks) {
+        if (!is_lost(file, own))
+            array_add(locks, SLICE_OF(*own));
+    }
+}
+
+static bool has_lost_grant(const struct file *file, uint64_t grant)
+{
+    const uint64_t server = file->fs->incarnation;
+    return lists_grant(array_slice(&file->locks), server, grant) && !lists_grant(file->inode.locks, server, grant);
 }
 
 /* `grant` 0 removes all locks of the server. */
@@ -175,7 +231,7 @@ static err_t grant_for_ranges(struct file *file, struct range_lock *lock, uint32
 {
     struct file_grant found = {.user = user};
     EACH (const struct file_grant, held, file->grants) {
-        if (!held->is_flock)
+        if (!held->is_flock && !has_lost_grant(file, held->grant.fence))
             found = *held;
     }
     if (!found.grant.fence) {
@@ -213,7 +269,7 @@ static err_t try_publish(struct file *file, void *context)
     if (acquires) /* the swap succeeds only if this inode is the newest */
         TRY(mapping_catch_up(file));
     struct inode next = file->inode;
-    if (acquires && locks_lost(file))
+    if (acquires && has_lost_before(file, &change->wanted))
         return E_STALE_FENCE;
     err_t err = foreign_locks(file, &change->wanted, change->task, &locks);
     if (!err && acquires && !change->wanted.grant)
@@ -313,7 +369,11 @@ static void carve(struct array *locks, struct range_lock held, struct range_lock
 err_t locks_set(struct file *file, struct range_lock lock, uint32_t user, uint64_t task)
 {
     struct lock_change change = {.wanted = lock, .user = user, .task = task};
-    if (find_conflict(&file->locks, &lock, task))
+    struct array held_here = {0};
+    add_held_locks(file, &held_here);
+    const bool is_taken = find_conflict(&held_here, &lock, task) != NULL;
+    array_free(&held_here);
+    if (is_taken)
         return E_AGAIN;
     EACH (const struct range_lock, held, file->locks) {
         carve(&change.kept, *held, &change.wanted);
@@ -346,7 +406,7 @@ err_t locks_test(struct file *file, struct range_lock *lock, uint64_t task)
     struct array locks = {0};
     TRY(file_refresh(file));
     err_t err = foreign_locks(file, lock, task, &locks);
-    array_add(&locks, array_slice(&file->locks));
+    add_held_locks(file, &locks);
     const struct range_lock *held = find_conflict(&locks, lock, task);
     *lock = held ? *held : (struct range_lock){.type = FILE_UNLOCKED};
     array_free(&locks);

@@ -14,7 +14,7 @@
 enum whence { FROM_START, FROM_POSITION, FROM_END };
 
 struct read_request {
-    uint64_t offset;
+    uint64_t opener, offset;
     void *to;
     uint32_t bytes, count;
     struct buffer *chunk; /* not NULL: it has the bytes, and `to` does not */
@@ -57,35 +57,51 @@ static err_t check_access(const struct opener *o, uint32_t needed)
     return o->flags & needed ? E_OK : E_ACCESS;
 }
 
-static void set_outcome(struct opener *o, struct outcome *outcome)
+static void forget(struct write_place *written)
 {
-    if (outcome)
-        outcome->refs++;
-    outcome_drop(o->outcome);
-    o->outcome = outcome;
+    write_place_set(written, (struct write_place){0});
 }
 
-/* The caller holds the mutex. For a call that changes no data. */
+static uint32_t shared_failures(const struct file *file)
+{
+    return file->failures - file->fenced_failures;
+}
+
+static void collect_failures(struct opener *o)
+{
+    const struct outcome *outcome = o->last_write.outcome;
+    if (o->failures_seen != shared_failures(o->file)) {
+        o->failures_seen = shared_failures(o->file);
+        o->owed.to_write = o->owed.to_sync = o->file->last_failure;
+    }
+    if (outcome && outcome->loss) {
+        o->owed.to_write = o->owed.to_sync = o->owed.to_any_call = outcome->loss;
+        forget(&o->last_write);
+    }
+}
+
+bool opener_owes_error(struct opener *o)
+{
+    collect_failures(o);
+    return o->flags & OPEN_WRITE && o->owed.to_sync;
+}
+
+/* The caller holds the mutex. Returns that error of o->owed, which is then no longer owed. */
+static err_t take_owed(struct opener *o, err_t *owed)
+{
+    file_drop_fenced_writes(o->file);
+    collect_failures(o);
+    const err_t err = *owed;
+    *owed = o->owed.to_any_call = E_OK;
+    return err;
+}
+
+/* The same for a call that changes no data. */
 static err_t untold_loss(struct opener *o)
 {
-    if (!o->outcome)
+    if (!o->last_write.outcome && !o->owed.to_any_call)
         return E_OK;
-    file_drop_fenced_writes(o->file);
-    const err_t loss = o->outcome->loss;
-    if (loss)
-        set_outcome(o, NULL);
-    return loss;
-}
-
-/* The caller holds the mutex. */
-static err_t untold_failure(struct opener *o, uint32_t *told)
-{
-    file_drop_fenced_writes(o->file);
-    if (*told == o->file->failures)
-        return E_OK;
-    *told = o->file->failures;
-    (void)untold_loss(o);
-    return o->file->last_failure;
+    return take_owed(o, &o->owed.to_any_call);
 }
 
 static struct permit_range range_of(uint64_t offset, uint64_t bytes)
@@ -120,21 +136,29 @@ static err_t enter_to_write(struct opener *o, uint64_t offset, uint64_t bytes, s
     }
 }
 
+/* The caller holds the mutex. */
+static void complete_origin(const struct opener *o, struct permit permit, struct origin *origin)
+{
+    origin->clears_set_ids = o->user != OWNER_ADMIN;
+    origin->foreign_losses = o->file->locks.bytes ? (uint16_t)locks_lost_by_others(o->file, o->id, o->user) : 0;
+    origin->term = permit.term;
+}
+
 err_t opener_change_bytes(struct opener *o, struct permit_range range, struct origin origin,
                           err_t (*change)(struct opener *, struct origin, void *), void *context)
 {
     err_t err;
-    origin.clears_set_ids = o->user != OWNER_ADMIN;
     do {
         struct permit permit;
         TRY(permit_begin(o->file, PERMIT_WRITE, range, &permit));
         permit_end(enter(o), permit);
-        origin.term = permit.term;
-        err = untold_failure(o, &o->failures_told_to_write);
+        file_commit(o->file);
+        complete_origin(o, permit, &origin);
+        err = take_owed(o, &o->owed.to_write);
         if (!err)
             err = change(o, origin, context);
         if (err && err != TERM_ENDED)
-            (void)untold_failure(o, &o->failures_told_to_write);
+            (void)take_owed(o, &o->owed.to_write);
         leave(o, err);
     } while (err == TERM_ENDED);
     return err;
@@ -154,6 +178,49 @@ static err_t enter_and_follow(const struct opener *o)
     TRY(o->flags & OPEN_DIRECT ? file_refresh(file) : file_follow(file));
     file_drop_fenced_writes(file);
     return E_OK;
+}
+
+/* The caller holds the mutex. A combiner of release 0.7 does not tell the offset, and neither does a receipt. */
+static err_t take_position(struct opener *o, bool is_alone)
+{
+    struct file *file = o->file;
+    const struct write_place append = o->last_append;
+    if (!append.outcome)
+        return E_OK;
+    if (append.outcome == file->outcome && !is_alone)
+        file_commit(file);
+    if (append.outcome == file->outcome && append.outcome->promised_at == OFFSET_UNKNOWN)
+        append.outcome->promised_at = file->inode.fields.bytes;
+    if (append.outcome == file->outcome)
+        o->position = append.outcome->promised_at + append.appended_end;
+    else if (append.outcome->appended_at != OFFSET_UNKNOWN)
+        o->position = append.outcome->appended_at + append.appended_end;
+    else if (append.outcome->loss)
+        o->position = file->inode.fields.bytes;
+    else if (file->fs->level >= LEVEL_WRITE_TERMS)
+        return E_IO;
+    forget(&o->last_append);
+    return E_OK;
+}
+
+/* If no other node has written for a while, the record stays buffered. A program that asks after each append would
+ * otherwise wait for a commit each time. */
+err_t opener_settle_position(struct opener *o)
+{
+    struct permit permit;
+    if (!o->last_append.outcome)
+        return E_OK;
+    if (o->last_append.outcome != o->file->outcome) {
+        enter(o);
+        return leave(o, take_position(o, false));
+    }
+    TRY(permit_begin(o->file, PERMIT_WRITE, WHOLE_RANGE, &permit));
+    const err_t err = enter_and_follow(o);
+    const bool is_alone = permit_end(o->file, permit) && permit.term == o->file->origin.term &&
+                          o->file->permits.is_sole_writer && permits_has_whole(o->file, PERMIT_WRITE);
+    if (err)
+        return leave(o, err);
+    return leave(o, take_position(o, is_alone));
 }
 
 /* A program's close returns before opener_close begins, so a writer also counts for the node's other openers. */
@@ -194,15 +261,14 @@ struct opener opener_of_file(struct file *file, uint32_t flags, uint32_t user, u
 {
     const uint64_t id = fs_token(file->fs);
     if (flags & (OPEN_WRITE | OPEN_CREATE))
-        uses_add(file, id, task);
+        uses_add(file, id, user, task);
     const bool is_writer = (flags & (OPEN_WRITE | OPEN_APPEND)) == OPEN_WRITE;
     if (is_writer)
         file->permits.writers++;
     return (struct opener){.file = file,
                            .id = id,
                            .flags = flags,
-                           .failures_told_to_write = file->failures,
-                           .failures_told_to_sync = file->failures,
+                           .failures_seen = shared_failures(file),
                            .user = user,
                            .retirements = file->retirements,
                            .is_limited = user != OWNER_ADMIN,
@@ -215,10 +281,12 @@ err_t opener_open(struct fs *fs, const struct caller *caller, const char *path, 
     struct inode inode;
     bool is_new;
     const uint64_t began_at = host_now();
+    const uint32_t recalls = fs->files.recalls;
     TRY(path_open(fs, caller, path, flags, mode, &inode, &is_new));
     struct file *file = file_acquire(fs, &inode);
     value_drop(inode.value);
-    file->permits.arbiter_until = larger(file->permits.arbiter_until, began_at + PERMIT_TIME);
+    if (recalls == fs->files.recalls) /* or a new arbiter may have sent one */
+        file->permits.arbiter_until = larger(file->permits.arbiter_until, began_at + PERMIT_TIME);
     if (file->commit_at) { /* writes that are lost already do not concern the new opener */
         mutex_lock(&file->mutex);
         file_drop_fenced_writes(file);
@@ -258,7 +326,8 @@ err_t opener_close(struct opener *o)
     uint32_t term;
     if (o->flags & OPEN_WRITE)
         err = opener_sync(o);
-    set_outcome(o, NULL);
+    forget(&o->last_write);
+    forget(&o->last_append);
     if (!err && o->is_writer) /* ranks close a file without waiting for each other, and may then open it for reading */
         (void)await_other_writers(o->file, &term); /* the writers of the other nodes learn of a failure */
     ASSERT(o->file->permits.writers >= o->is_writer);
@@ -287,7 +356,7 @@ err_t opener_link(struct opener *o, const struct caller *caller, const char *to)
 static err_t try_read(struct file *file, void *context)
 {
     struct read_request *r = context;
-    if (locks_lost(file))
+    if (file->locks.bytes && locks_lost_by(file, r->opener))
         return E_STALE_FENCE;
     uint64_t size = file_size(file, &file->inode);
     r->count = r->offset < size ? (uint32_t)smaller(r->bytes, size - r->offset) : 0;
@@ -304,12 +373,14 @@ err_t opener_read_shared(struct opener *o, uint64_t offset, void *to, uint32_t b
     *chunk = NULL;
     TRY(check_access(o, OPEN_READ));
     struct file *file = o->file;
+    if (offset == FILE_OFFSET_OWN && o->last_append.outcome)
+        TRY(opener_settle_position(o));
     err_t err = opener_enter_to_read(o, offset, bytes);
     if (file->appended.bytes)
         file_commit(file);
     if (!err)
         err = untold_loss(o);
-    struct read_request r = {offset_of(o, offset), to, bytes, 0, NULL};
+    struct read_request r = {o->id, offset_of(o, offset), to, bytes, 0, NULL};
     if (!err)
         err = file_retry(file, try_read, &r);
     if (!err)
@@ -361,20 +432,22 @@ static err_t write_entered(struct opener *o, uint64_t offset, struct slice data,
     struct file *file = o->file;
     bool own = offset == FILE_OFFSET_OWN, appends = is_append(o, offset);
     const uint64_t at = own && !appends ? o->position : offset;
-    origin.clears_set_ids = o->user != OWNER_ADMIN;
-    origin.term = permit.term;
-    err_t err = untold_failure(o, &o->failures_told_to_write);
+    complete_origin(o, permit, &origin);
+    err_t err = take_owed(o, &o->owed.to_write);
     if (!err)
-        err = file_buffer_write(file, at, data, origin);
-    if (!err && o->outcome != file->outcome)
-        set_outcome(o, file->outcome);
-    if (!err && file->mapping)
-        mapping_written(file, appends ? file_size(file, &file->inode) - data.bytes : at, data);
+        err = file_buffer_write(file, at, data, origin, &o->last_write);
     const bool may_buffer = permit_end(file, permit);
     if (!err && (o->flags & OPEN_DIRECT || !may_buffer))
         err = file_commit(file);
+    file->can_withdraw = false;
+    if (!err && file->mapping)
+        mapping_written(file, appends ? file_size(file, &file->inode) - data.bytes : at, data);
+    if (!err && appends)
+        write_place_set(&o->last_append, o->last_write);
+    if (err == TERM_ENDED)
+        return err;
     if (err)
-        (void)untold_failure(o, &o->failures_told_to_write);
+        (void)take_owed(o, &o->owed.to_write);
     else if (own)
         o->position = appends ? file_size(file, &file->inode) : o->position + data.bytes;
     return err;
@@ -391,10 +464,16 @@ err_t opener_write(struct opener *o, uint64_t offset, struct slice data, struct 
         TRY(journal_give_way(o->file->fs, origin.writer) ? admit(o, offset, data.bytes) : refusal);
     if (!data.bytes) {
         enter(o);
-        return leave(o, untold_failure(o, &o->failures_told_to_write));
+        return leave(o, take_owed(o, &o->owed.to_write));
     }
-    TRY(enter_to_write(o, offset, data.bytes, &permit));
-    return leave(o, write_entered(o, offset, data, origin, permit));
+    if (o->last_append.outcome && offset == FILE_OFFSET_OWN && !is_append(o, offset))
+        TRY(opener_settle_position(o));
+    for (;;) {
+        TRY(enter_to_write(o, offset, data.bytes, &permit));
+        const err_t err = leave(o, write_entered(o, offset, data, origin, permit));
+        if (err != TERM_ENDED)
+            return err;
+    }
 }
 
 err_t opener_seek(struct opener *o, int64_t offset, uint32_t whence)
@@ -402,6 +481,8 @@ err_t opener_seek(struct opener *o, int64_t offset, uint32_t whence)
     struct file *file = o->file;
     err_t err = whence > FROM_END ? E_INVALID : E_OK;
     uint64_t base;
+    if (whence == FROM_POSITION)
+        TRY(opener_settle_position(o));
     if (whence == FROM_END) {
         err = enter_for_size(o);
         base = file_size(file, &file->inode);
@@ -413,8 +494,10 @@ err_t opener_seek(struct opener *o, int64_t offset, uint32_t whence)
     }
     if (!err && base + (uint64_t)offset > INT64_MAX)
         err = E_INVALID;
-    if (!err)
+    if (!err) {
         o->position = base + (uint64_t)offset;
+        forget(&o->last_append);
+    }
     return leave(o, err);
 }
 
@@ -440,8 +523,8 @@ err_t opener_sync(struct opener *o)
     if (enter(o)->batches == batches)
         file_commit(o->file);
     const err_t of_stores = file_commit_stores(o->file);
-    const err_t of_writes = untold_failure(o, &o->failures_told_to_sync);
-    o->failures_told_to_write = o->file->failures;
+    const err_t of_writes = take_owed(o, &o->owed.to_sync);
+    o->owed.to_write = E_OK;
     return leave(o, of_writes ? of_writes : of_stores);
 }
 
@@ -464,7 +547,10 @@ static struct file_attributes describe(struct fs *fs, const struct file *file, c
     struct file_attributes attributes = inode_attributes(inode);
     if (file && file->commit_at) {
         attributes.bytes = larger(attributes.bytes, file_size(file, &file->inode));
-        attributes.modified_ns = attributes.changed_ns = file->written_ns;
+        struct inode_fields written = inode->fields;
+        inode_mark_written(&written, file->written_ns);
+        attributes.modified_ns = written.modified_ns;
+        attributes.changed_ns = written.changed_ns;
         if (file->origin.clears_set_ids)
             attributes.mode = vfs_without_set_ids(attributes.mode);
     }
@@ -600,7 +686,7 @@ static bool holds_flock(const struct opener *o, uint8_t type)
 {
     EACH (const struct range_lock, held, o->file->locks) {
         if (held->owner == FILE_LOCK_FLOCK && held->opener == o->id && held->type == type)
-            return !locks_lost(o->file);
+            return !locks_lost_by(o->file, o->id);
     }
     return false;
 }
@@ -645,12 +731,12 @@ err_t opener_lock(struct opener *o, struct range_lock *lock, enum lock_call call
         return leave(o, locks_test(enter(o), lock, task));
     if (lock->type != FILE_UNLOCKED && o->retirements != o->file->retirements)
         return E_STALE_FENCE;
-    if (lock->type != FILE_UNLOCKED && o->outcome) {
+    if (lock->type != FILE_UNLOCKED && (o->last_write.outcome || o->owed.to_any_call)) {
         enter(o);
         TRY(leave(o, untold_loss(o)));
     }
     if (lock->type != FILE_UNLOCKED)
-        uses_add(o->file, o->id, task);
+        uses_add(o->file, o->id, o->user, task);
     if (lock->owner != FILE_LOCK_FLOCK)
         return leave(o, locks_set(enter(o), *lock, o->user, task));
     lock->first = 0;

@@ -2,7 +2,8 @@
  *   - All functions block. Each takes the file's mutex itself, except while a flock waits in its queue.
  *   - A write is buffered, and its commit may fail later. Each opener learns of that from its next write, and from its
  *     next sync or close even if a write has reported it. Truncating and allocating count as writes.
- *   - An opener whose own writes are lost also learns of it from its next call of any other kind, except an unlock. */
+ *   - An opener whose own writes are lost also learns of it from its next call of any other kind, except an unlock.
+ *   - If a lost lock or an old token fails a commit, only the openers whose writes are lost learn of it. */
 #pragma once
 
 #include "files/file.h"
@@ -17,16 +18,20 @@ enum lock_call {
 struct opener {
     struct file *file;
     uint64_t id, position;
-    uint32_t flags; /* enum open_flags */
-    uint32_t failures_told_to_write, failures_told_to_sync;
-    struct outcome *outcome; /* of its last write, until a call has reported a loss; may be NULL */
-    uint32_t user;           /* who opened it */
-    uint64_t undone_token;   /* for the struct writer of each change */
-    uint32_t retirements;    /* of the file when it was opened */
-    bool is_limited;         /* it writes for an account or the user role */
-    bool is_writer;          /* it was opened for writing, and not for appending */
-    bool has_truncated;      /* the file, by opening it */
-    bool owes_sync;          /* a commit has held up one of its writes since its last sync */
+    uint32_t flags;         /* enum open_flags */
+    uint32_t failures_seen; /* of those that concern all writers of the file */
+    struct {
+        err_t to_write, to_sync, to_any_call;
+    } owed;                         /* the errors of failed commits that it has yet to report */
+    struct write_place last_write;  /* until its loss is in `owed` */
+    struct write_place last_append; /* while `position` is only a guess at its end */
+    uint32_t user;                  /* who opened it */
+    uint64_t undone_token;          /* for the struct writer of each change */
+    uint32_t retirements;           /* of the file when it was opened */
+    bool is_limited;                /* it writes for an account or the user role */
+    bool is_writer;                 /* it was opened for writing, and not for appending */
+    bool has_truncated;             /* the file, by opening it */
+    bool owes_sync;                 /* a commit has held up one of its writes since its last sync */
 };
 
 err_t opener_open(struct fs *fs, const struct caller *caller, const char *path, uint32_t flags, uint32_t mode,
@@ -50,9 +55,12 @@ err_t opener_read(struct opener *o, uint64_t offset, void *to, uint32_t bytes, u
 err_t opener_read_shared(struct opener *o, uint64_t offset, void *to, uint32_t bytes, struct slice *data,
                          struct buffer **chunk);
 err_t opener_write(struct opener *o, uint64_t offset, struct slice data, struct origin origin);
+/* After an append, makes `position` the end of that record. Afterwards nothing can be placed before the record. */
+err_t opener_settle_position(struct opener *o);
 err_t opener_seek(struct opener *o, int64_t offset, uint32_t whence);
 err_t opener_truncate(struct opener *o, uint64_t bytes, struct origin origin);
 err_t opener_sync(struct opener *o);
+bool opener_owes_error(struct opener *o); /* to its next sync. Neither blocks nor takes the mutex */
 /* fsync: afterwards the file also shows all that other nodes had committed before. */
 err_t opener_sync_and_refresh(struct opener *o);
 err_t opener_attributes(struct opener *o, struct file_attributes *attributes);

@@ -1,8 +1,10 @@
 #include "files/uses.h"
+#include "accounts/removals.h"
 #include "quorum/broadcast.h"
 
 struct use {
     uint64_t opener, task;
+    uint32_t user;
 };
 
 static struct use *use_of(const struct file *file, uint64_t opener)
@@ -14,11 +16,17 @@ static struct use *use_of(const struct file *file, uint64_t opener)
     return NULL;
 }
 
-void uses_add(struct file *file, uint64_t opener, uint64_t task)
+void uses_add(struct file *file, uint64_t opener, uint32_t user, uint64_t task)
 {
-    const struct use use = {opener, task};
+    const struct use use = {opener, task, user};
     if (!use_of(file, opener))
         array_add(&file->uses, SLICE_OF(use));
+}
+
+bool uses_is_by(const struct file *file, uint64_t opener, uint32_t user)
+{
+    const struct use *use = use_of(file, opener);
+    return !use || use->user == user;
 }
 
 void uses_remove(struct file *file, uint64_t opener)
@@ -28,6 +36,39 @@ void uses_remove(struct file *file, uint64_t opener)
         return;
     file->uses.bytes -= sizeof *use;
     *use = ((const struct use *)file->uses.at)[file->uses.bytes / sizeof *use];
+}
+
+void opening_begin(struct fs *fs, struct opening *opening)
+{
+    *opening = (struct opening){.next = fs->files.openings};
+    fs->files.openings = opening;
+}
+
+bool opening_end(struct fs *fs, struct opening *opening, uint64_t inode)
+{
+    struct opening **link = &fs->files.openings;
+    while (*link != opening)
+        link = &(*link)->next;
+    *link = opening->next;
+    if (!opening->denied.bytes)
+        return true;
+    const bool was_denied = ids_contain(array_slice(&opening->denied), inode);
+    array_free(&opening->denied);
+    return !was_denied;
+}
+
+static bool is_being_created(const struct fs *fs, uint64_t inode)
+{
+    const struct opening *opening = fs->files.openings;
+    while (opening && opening->created != inode)
+        opening = opening->next;
+    return opening != NULL;
+}
+
+static void deny(struct fs *fs, uint64_t inode)
+{
+    for (struct opening *opening = fs->files.openings; opening; opening = opening->next)
+        array_add(&opening->denied, SLICE_OF(inode));
 }
 
 static bool is_used_by_others(const struct file *file, uint64_t task)
@@ -42,12 +83,15 @@ static bool is_used_by_others(const struct file *file, uint64_t task)
 struct buffer *uses_answer(struct fs *fs, const struct rpc_header *request, struct slice inodes)
 {
     struct array found = {0};
+    if (request->epoch == QUERY_REMOVALS)
+        return buffer_join(removals_are_pending(fs, (uint32_t)request->object) ? inodes : NO_BYTES, NO_BYTES);
     EACH (const struct packed_id, inode, inodes) {
         struct file *file = file_find(fs, inode->id);
-        if (!file)
-            continue;
-        if (request->epoch == QUERY_OPEN || is_used_by_others(file, request->object))
+        const bool is_in_use = file && (request->epoch == QUERY_OPEN || is_used_by_others(file, request->object));
+        if (is_in_use || (!file && inode->id && is_being_created(fs, inode->id)))
             array_add(&found, SLICE_OF(*inode));
+        else if (!file)
+            deny(fs, inode->id);
         else if (request->epoch == QUERY_USED_OR_RETIRE)
             file->retirements++;
     }

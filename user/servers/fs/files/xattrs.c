@@ -31,7 +31,7 @@ static err_t try_xattr(struct file *file, void *context)
     const size_t growth = next.xattrs.bytes - smaller(next.xattrs.bytes, file->inode.xattrs.bytes);
     if (growth && r->opener->is_limited)
         TRY(quota_admit_bytes(file, growth));
-    next.fields.changed_ns = host_calendar_time();
+    inode_mark_changed(&next);
     TRY(journal_contents(file, &next, false, r->writer, &r->claims));
     return file_swap(file, &next, (struct terms){.growth = growth > 0, .lease = r->lease});
 }

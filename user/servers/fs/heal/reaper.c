@@ -11,10 +11,11 @@
 #include "snapshots/holders.h"
 #include "snapshots/transfer.h"
 
-#define BATCH_DELAY        (300 * MILLISECOND) /* also lets an open that raced with the unlink register itself */
-#define RECHECK_DELAY      (5 * SECOND)        /* for unlinked files that are still open */
-#define SERIES_GAP         (SECOND / 2)        /* without a transaction, which ends a series */
-#define SERIES_DELAY       (5 * SECOND)        /* for which the garbage of a series may wait */
+#define BATCH_DELAY                                                                                                    \
+    (300 * MILLISECOND) /* a server of release 0.7 also needs it to register an open that raced with the unlink */
+#define RECHECK_DELAY      (5 * SECOND) /* for unlinked files that are still open */
+#define SERIES_GAP         (SECOND / 2) /* without a transaction, which ends a series */
+#define SERIES_DELAY       (5 * SECOND) /* for which the garbage of a series may wait */
 #define BATCH_ITEMS        256u
 #define GROUP_REGISTERS    32u /* that are deleted with one flush */
 #define GROUP_TRANSACTIONS 16u
@@ -133,7 +134,7 @@ static err_t try_drop_link(struct fs *fs, struct inode *inode, uint64_t dropped,
     bool changed = links.bytes != inode->links.bytes, unlinked = !links.bytes, deletes = unlinked && !is_open;
     inode->links = array_slice(&links);
     if (!(dropped & LINK_HIDDEN))
-        inode->fields.changed_ns = host_calendar_time();
+        inode_mark_changed(inode);
     if (deletes)
         inode->fields.header.type = RECORD_NONE;
     struct value *written = NULL;

@@ -207,7 +207,7 @@ void batch_append(struct batch *b, struct slice records)
             return;
     }
     mutex_lock(&b->file->mutex);
-    b->err = file_buffer_write(b->file, FILE_OFFSET_OWN, records, as_writer);
+    b->err = file_buffer_write(b->file, FILE_OFFSET_OWN, records, as_writer, NULL);
     mutex_unlock(&b->file->mutex);
     b->journal->kept_bytes += records.bytes;
 }

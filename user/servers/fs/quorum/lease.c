@@ -109,7 +109,9 @@ err_t lease_confirm(struct fs *fs, uint32_t generation, uint64_t deadline)
 
 err_t lease_keep_holders(struct fs *fs, struct node_set *nodes)
 {
-    return node_set_is_empty(nodes) ? E_OK : host_locks_keep_held(fs, LEASE_KIND, nodes);
+    if (node_set_is_empty(nodes))
+        return E_OK;
+    return host_locks_keep_held(fs, LEASE_KIND, nodes);
 }
 
 err_t lease_find_servers(struct fs *fs, struct node_set *servers, struct node_set *lost)

@@ -6,11 +6,11 @@
  *
  * 1. A commit first makes its new chunks durable. One swap then makes all of its changes visible at once.
  * 2. After a conflict, the commit is built again on the newer inode. An append gets its offset anew in each attempt,
- *    so it overwrites no other node's append.
+ *    so it overwrites no other node's append. If a program has been told that offset, the commit fails at any other.
  * 3. The buffered writes have one origin and one generation of the node's lease, and either all or none of them are
  *    appends. A write that differs first commits the earlier ones.
- * 4. A commit fails if the term of its permits has ended, if the file's locks were lost, or if the inode has seen a
- *    newer token of the same lock. The inode remembers the tokens of the last FENCES_MAX locks.
+ * 4. A commit fails if the term of its permits has ended, if locks were lost that it may rely on, or if the inode has
+ * seen a newer token of the same lock. The inode remembers the tokens of the last FENCES_MAX locks.
  * 5. A failed commit drops its writes. The file's writers learn of it through `failures`, and those that made them also
  *    through their `outcome`. Its chunks are kept if the swap may have taken effect.
  * 6. Stores and writes never share a commit.
@@ -61,12 +61,19 @@ err_t fences_add(struct slice earlier, struct fence fence, struct array *fences)
     return E_OK;
 }
 
+static bool has_promised_offset(const struct file *file)
+{
+    return file->appended.bytes && file->outcome->promised_at != OFFSET_UNKNOWN;
+}
+
 /* The checks hold at the moment of the swap, because it compares the whole inode. */
 static err_t check_fences(const struct file *file, const struct commit *commit, struct array *fences)
 {
-    if (locks_lost(file))
+    if (locks_lost(file) > commit->origin.foreign_losses)
         return E_STALE_FENCE;
     TRY(fences_add(file->inode.fences, commit->origin.fence, fences));
+    if (has_promised_offset(file) && file->outcome->promised_at != file->inode.fields.bytes)
+        return E_IO;
     return term_has_ended(&file->inode, commit->origin.term) ? TERM_ENDED : E_OK;
 }
 
@@ -94,7 +101,7 @@ static err_t try_commit(struct file *file, void *context)
         blocks_write(file, next.fields.bytes, array_slice(&file->appended), false);
     }
     next.fields.bytes = commit->resizes && commit->bytes != FILE_SIZE_KEPT ? commit->bytes : file_size(file, &next);
-    next.fields.modified_ns = next.fields.changed_ns = commit->resizes ? host_calendar_time() : file->written_ns;
+    inode_mark_written(&next.fields, commit->resizes ? host_calendar_time() : file->written_ns);
     if (commit->origin.clears_set_ids)
         next.fields.mode = (uint16_t)vfs_without_set_ids(next.fields.mode);
     commit->changed = commit->change && inode_change(&next, commit->change) == E_OK;
@@ -115,6 +122,8 @@ static err_t try_commit(struct file *file, void *context)
         outcome = swap_contents(file, &next, terms);
         err = outcome;
     }
+    if (!err && file->appended.bytes)
+        file->outcome->appended_at = next.fields.bytes - file->appended.bytes;
     commit->maybe_applied = outcome != E_CONFLICT;
     tree_change_end(&change, outcome, file->inode.value);
     array_free(&fences);
@@ -130,10 +139,12 @@ err_t file_commit_jointly(struct file *file, uint32_t epoch, bool *maybe_applied
     return err;
 }
 
-/* A journal and a mapping need to know the contents that the commit replaces. */
+/* A journal and a mapping need to know the contents that the commit replaces. A joint commit could move an append. */
 static bool may_offer(const struct file *file, const struct commit *commit)
 {
     const struct writer writer = commit->origin.writer;
+    if (has_promised_offset(file))
+        return false;
     return !commit->change && !writer.task && !writer.journal && !writer.undone_token && !file->mapping;
 }
 
@@ -199,10 +210,18 @@ static void count_buffered(struct file *file)
     file->buffered_bytes = bytes;
 }
 
-void outcome_drop(struct outcome *outcome)
+static void outcome_drop(struct outcome *outcome)
 {
     if (outcome && !--outcome->refs)
         release(outcome);
+}
+
+void write_place_set(struct write_place *written, struct write_place from)
+{
+    if (from.outcome)
+        from.outcome->refs++;
+    outcome_drop(written->outcome);
+    *written = from;
 }
 
 /* Failed writes are dropped, and every writer of the file is told. */
@@ -211,17 +230,20 @@ static err_t end_writes(struct file *file, err_t err, bool maybe_applied)
     array_free(&file->appended);
     blocks_clear(file, !maybe_applied);
     count_buffered(file);
-    if (err && file->commit_at) {
+    if (err && file->commit_at && !(err == TERM_ENDED && file->can_withdraw)) {
         if (err == TERM_ENDED) {
             host_log_warning(file->fs, "writes were lost: another node needed them before they could be committed");
             err = E_IO;
         }
         file->failures++;
+        if (err == E_STALE_FENCE)
+            file->fenced_failures++;
         file->last_failure = file->outcome->loss = err;
         mapping_lose_writes(file);
     }
     outcome_drop(file->outcome);
     file->outcome = NULL;
+    file->can_withdraw = false;
     file->commit_at = 0;
     file->batches++;
     host_wake(&file->batch_ended);
@@ -420,23 +442,29 @@ static bool can_join(const struct file *file, bool appends, uint32_t lease, cons
            memcmp(origin, &file->origin, sizeof *origin) == 0;
 }
 
-err_t file_buffer_write(struct file *file, uint64_t offset, struct slice data, struct origin origin)
+err_t file_buffer_write(struct file *file, uint64_t offset, struct slice data, struct origin origin,
+                        struct write_place *written)
 {
     bool appends = offset == FILE_OFFSET_OWN;
     if (!appends && offset > FILE_BYTES_MAX - data.bytes)
         return E_TOO_BIG;
     const uint32_t lease = file->fs->lease.generation;
     TRY(fs_reserve_ids(file->fs));
-    if (file->commit_at && !can_join(file, appends, lease, &origin))
-        TRY(file_commit(file)); /* this write could leave a gap after the lost ones */
+    if (file->commit_at && !can_join(file, appends, lease, &origin)) {
+        const bool are_own = !written || written->outcome == file->outcome;
+        const err_t loss = file_commit(file);
+        if (loss && (are_own || loss != E_STALE_FENCE)) /* this write could leave a gap after the lost ones */
+            return loss;
+    }
     file->origin = origin;
     file->written_ns = host_calendar_time();
     file->edits++;
     if (!file->commit_at) {
         file->commit_at = host_now() + COMMIT_DELAY;
         file->lease = lease;
+        file->can_withdraw = written != NULL;
         file->outcome = allocate(sizeof *file->outcome);
-        file->outcome->refs = 1;
+        *file->outcome = (struct outcome){1, E_OK, OFFSET_UNKNOWN, OFFSET_UNKNOWN};
         host_wake(&file->fs->files.dirtied);
     }
     ASSERT(appends || !file->appended.bytes); /* rule 3 */
@@ -445,6 +473,8 @@ err_t file_buffer_write(struct file *file, uint64_t offset, struct slice data, s
         array_add(&file->appended, data);
     else
         err = blocks_write(file, offset, data, true);
+    if (written)
+        write_place_set(written, (struct write_place){file->outcome, file->appended.bytes});
     if (err)
         return end_writes(file, err, false);
     count_buffered(file);

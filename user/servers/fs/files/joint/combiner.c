@@ -43,6 +43,8 @@ static void end_offer(struct fs *fs, const struct combiner *c, struct offer *off
 {
     ASSERT(!offer->next);
     ASSERT(verdict != E_OK || (offer->request && offer->head.base_version < c->inode.value->history.version));
+    if (verdict == E_OK)
+        offer->request->header.object = offer->appended_at | OFFER_PLACED;
     if (offer->request)
         rpc_reply(fs, offer->request, verdict, encode_verdict(c, verdict == E_OK || verdict == E_CONFLICT));
     if (offer->encoded.bytes) {

@@ -19,6 +19,7 @@
 
 #define RECEIPTS_MAX     128u /* in an inode, and so the offers in one commit */
 #define OFFER_PART_BYTES CHUNK_BYTES
+#define OFFER_PLACED     (1ull << 63) /* which the id of no writable inode has */
 
 /* The body of RPC_OFFER, followed by those bytes of the offer. A part is sent when the one before it is answered. */
 struct PACKED offer_part {
@@ -48,7 +49,8 @@ struct PACKED offer_piece {
  *   E_CONFLICT       it never will be, and can be repeated on a newer base
  *   E_NOT_SUPPORTED  it never will be, and the server should commit by itself
  *   E_UNKNOWN        the swap has failed, and may still take effect
- * An earlier part gets E_AGAIN if the next one is wanted. */
+ * An earlier part gets E_AGAIN if the next one is wanted. With E_OK, the `object` of the reply is the offset of the
+ * offer's append, with OFFER_PLACED. Release 0.7 leaves the inode's id there. */
 struct PACKED offer_verdict {
     struct gathering gathering;
     struct paxos_ballot ballot; /* of that value */
@@ -77,6 +79,7 @@ struct offer {
     uint32_t bytes;       /* of all parts */
     uint64_t heard_at;
     struct envelope *request; /* that awaits the verdict; NULL while parts are missing */
+    uint64_t appended_at;     /* the file's size before its pieces */
     bool is_turned_away;      /* it is left out of this commit */
 };
 

@@ -106,6 +106,7 @@ static err_t merge_offers(struct merge *m, struct offer *offers)
         ASSERT(offer->head.base_version == m->file.inode.value->history.version);
         ASSERT(offer->encoded.bytes == offer->bytes);
         offer->is_turned_away = !admit(m, offer);
+        offer->appended_at = file_size(&m->file, &m->file.inode);
         if (!offer->is_turned_away)
             TRY(put_pieces(m, slice_from(array_slice(&offer->encoded), sizeof offer->head)));
     }

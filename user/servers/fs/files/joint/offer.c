@@ -67,6 +67,8 @@ static err_t send_part(struct file *file, uint32_t node, struct offer_part part,
     rpc_start(fs, &call, &answered, node, (struct rpc_header){.op = RPC_OFFER, .object = file->id}, body);
     const err_t err = rpc_wait(&call, host_now() + RPC_PATIENCE);
     take_verdict(file, buffer_slice(call.reply));
+    if (!err && call.object & OFFER_PLACED)
+        file->outcome->appended_at = call.object & ~OFFER_PLACED;
     rpc_end(fs, &call);
     buffer_drop(body);
     if (err == E_TIMED_OUT)

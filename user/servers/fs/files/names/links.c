@@ -44,8 +44,20 @@ void links_move(struct view *view, const struct slot *slot, struct inode *inode,
     const struct link *old = inode_find_link(inode, replaced);
     view_splice(view, &inode->links, old ? SLICE_OF(*old) : (struct slice){inode->links.at, 0}, SLICE_OF(link));
     if (replaced || !(id & LINK_HIDDEN))
-        inode->fields.changed_ns = host_calendar_time();
+        inode_mark_changed(inode);
     view_mark_changed(inode);
+}
+
+bool links_remove(struct view *view, struct inode *inode, uint64_t id)
+{
+    const struct link *link = inode_find_link(inode, id);
+    if (!link || inode->links.bytes == sizeof *link || !links_fit_transaction(inode))
+        return false;
+    view_splice(view, &inode->links, SLICE_OF(*link), NO_BYTES);
+    if (!(id & LINK_HIDDEN))
+        inode_mark_changed(inode);
+    view_mark_changed(inode);
+    return true;
 }
 
 /* For an inode with too many links and locks for a transaction: it gains the new link before the entries change, and
@@ -54,7 +66,7 @@ static err_t commit_in_steps(struct view *view, struct inode *inode, struct link
 {
     struct garbage unused = {GARBAGE_LINK, inode->value->id, link.id};
     view_splice(view, &inode->links, (struct slice){inode->links.at, 0}, SLICE_OF(link));
-    inode->fields.changed_ns = host_calendar_time();
+    inode_mark_changed(inode);
     TRY(view_validate(view));
     TRY(inode_swap(view->fs, inode, (struct terms){.lease = view->lease}, NULL));
     err_t err = view_commit(view);

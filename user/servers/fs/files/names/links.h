@@ -17,6 +17,9 @@ bool links_fit_transaction(const struct inode *inode);
 void links_move(struct view *view, const struct slot *slot, struct inode *inode, uint64_t replaced, uint64_t id);
 /* The same for an inode of any size, and commits. */
 err_t links_commit(struct view *view, const struct slot *slot, struct inode *inode, uint64_t replaced, uint64_t id);
+/* Removes one of several links in the commit that removes its entry, so that no loss of a node leaves the count too
+ * high. False: it is the last link or the inode is too large, so the reaper must drop it afterwards. */
+bool links_remove(struct view *view, struct inode *inode, uint64_t id);
 
 /* A place for a hidden entry. Call it before changing anything. E_NO_ENTRY: the directory is gone. */
 err_t links_find_hidden(struct view *view, uint64_t directory, const struct hidden_name *name, struct slot *slot);

@@ -3,12 +3,14 @@
  * The exception is the newest inode of a shard; see birth.c. */
 #include "files/names/paths.h"
 #include "accounts/quota.h"
+#include "accounts/removals.h"
 #include "accounts/reserve.h"
 #include "files/file.h"
 #include "files/names/birth.h"
 #include "files/names/links.h"
 #include "files/names/nodes.h"
 #include "files/names/observer.h"
+#include "files/uses.h"
 #include "heal/heal.h"
 #include "journal/journal.h"
 #include "snapshots/frozen.h"
@@ -26,12 +28,14 @@ struct path_request {
     uint32_t kind, mode;
     struct slice data;
     struct value *found;
-    uint64_t rejected;             /* an inode whose entry was rejected for lack of space, and may still appear */
+    uint64_t rejected; /* an inode whose entry was rejected for lack of space, and may still appear */
+    struct removal_payers unlinked_payers;
     struct garbage unlinked;       /* a link whose entry was removed */
     bool unlink_visible;           /* somebody can still see that inode's link count */
     uint64_t not_empty;            /* the directory that could not be removed for its entries */
     const struct entry_move *move; /* not NULL: it has the paths' directories, and each path is one name */
     uint64_t link;                 /* of the entry that was looked up */
+    struct opening *opening;       /* NULL unless it is an open */
     struct naming change;
     uint64_t linked;              /* the open file that is to get a name */
     struct name_change *observed; /* NULL: nothing is watched */
@@ -177,6 +181,8 @@ static err_t create_at(struct view *view, const struct vfs_place *place, struct 
     TRY(view_take_turn(view, slot.shard));
     TRY(fs_reserve_ids(view->fs));
     uint64_t id = fs_take_ids(view->fs, 1);
+    if (r->opening)
+        r->opening->created = id;
     struct link link = directory_set(view, &slot, id, inode.fields.header.type, naming_link_id(view->fs, &r->change));
     inode.links = SLICE_OF(link);
     TRY(view_validate(view));
@@ -207,7 +213,8 @@ static err_t create_unnamed(struct view *view, const struct vfs_node *node, stru
         TRY(quota_admit_inode(view->fs, node->user, node->group, 0));
     TRY(naming_create_unnamed(view->fs, r->caller->writer, &inode, &tenure));
     TRY(fs_reserve_ids(view->fs));
-    TRY(inode_create(view->fs, fs_take_ids(view->fs, 1), &inode, &created));
+    r->opening->created = fs_take_ids(view->fs, 1);
+    TRY(inode_create(view->fs, r->opening->created, &inode, &created));
     r->found = created;
     return E_OK;
 }
@@ -263,8 +270,10 @@ static err_t detach(struct view *view, const struct slot *slot, struct path_requ
         return E_OK;
     if (directory) {
         view_delete(inode);
-    } else {
+    } else if (!links_remove(view, inode, slot->entry->link)) {
         r->unlinked = (struct garbage){GARBAGE_LINK, slot->entry->inode, slot->entry->link};
+        r->unlinked_payers =
+            (struct removal_payers){payer_of(inode->fields.user, inode->fields.group), inode->fields.group};
         r->unlink_visible = inode->links.bytes > sizeof(struct link) || file_find(view->fs, slot->entry->inode);
     }
     return E_OK;
@@ -390,6 +399,7 @@ static err_t run(struct fs *fs, err_t (*step)(struct view *, void *), struct pat
         if (r->unlink_visible)
             reaper_drop_link(fs, r->unlinked, true);
         reaper_add(fs, r->unlinked);
+        removals_note(fs, r->unlinked_payers);
         reaper_throttle(fs);
     }
     return err;
@@ -421,10 +431,16 @@ err_t path_create(struct fs *fs, const struct caller *caller, const char *path, 
 err_t path_open(struct fs *fs, const struct caller *caller, const char *path, uint32_t flags, uint32_t mode,
                 struct inode *inode, bool *is_new)
 {
-    struct path_request r = {caller, .path = path, .flags = flags, .mode = mode};
-    const err_t err = run_creation(fs, &r, inode);
-    *is_new = r.is_new;
-    return err;
+    for (;;) {
+        struct opening opening;
+        struct path_request r = {caller, .path = path, .flags = flags, .mode = mode, .opening = &opening};
+        opening_begin(fs, &opening);
+        const err_t err = run_creation(fs, &r, inode);
+        *is_new = r.is_new;
+        if (opening_end(fs, &opening, err ? 0 : inode->value->id) || err || r.is_new)
+            return err;
+        value_drop(inode->value);
+    }
 }
 
 err_t path_remove(struct fs *fs, const struct caller *caller, const char *path, bool directory)

@@ -34,7 +34,8 @@ err_t path_advance(struct fs *fs, const struct caller *caller, const struct vfs_
 /* `inode` may be NULL. With E_EXISTS it is set to what is there. */
 err_t path_create(struct fs *fs, const struct caller *caller, const char *path, uint32_t kind, uint32_t mode,
                   struct slice data, struct inode *inode);
-/* `flags` are enum open_flags. On success the caller drops inode->value. */
+/* `flags` are enum open_flags. On success the caller drops inode->value. No server deletes the inode if the caller
+ * acquires its file before it blocks. */
 err_t path_open(struct fs *fs, const struct caller *caller, const char *path, uint32_t flags, uint32_t mode,
                 struct inode *inode, bool *is_new);
 err_t path_remove(struct fs *fs, const struct caller *caller, const char *path, bool directory);

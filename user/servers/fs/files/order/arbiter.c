@@ -25,6 +25,7 @@ struct permit_table {
     struct array holders;
     struct queue waiting;     /* if it is not empty, a task serves it */
     uint64_t contended_until; /* no permit is for the whole file before that */
+    uint64_t shared_until;    /* nobody is the sole writer before that */
     uint64_t unknown_since;   /* not 0: any server may have permits from before that time, which the table lacks */
 };
 
@@ -177,7 +178,7 @@ static void give_permit(struct fs *fs, struct permit_table *table, struct envelo
         holder->whole |= request.access;
     else if (request.access == PERMIT_WRITE)
         add_range(holder, request.range);
-    const struct permit_reply reply = {holder->whole, has_waited, table->term};
+    const struct permit_reply reply = {holder->whole, has_waited, table->term, host_now() >= table->shared_until};
     rpc_reply(fs, envelope, E_OK, buffer_join(SLICE_OF(reply), NO_BYTES));
 }
 
@@ -215,6 +216,8 @@ static err_t end_holder(struct fs *fs, struct permit_table *table, struct call *
     if (!before) /* it has closed the file */
         return E_OK;
     const bool has_writes = is_needed && !only_reads(before), knows_terms = before->knows_terms;
+    if (!only_reads(before))
+        table->shared_until = host_now() + IDLE_TIME;
     const uint64_t given_up_at = before->heard_at + (has_writes ? SILENCE : READER_SILENCE);
     const uint64_t deadline = has_writes ? began_at + RECALL_PATIENCE : larger(given_up_at, began_at + LEAST_PATIENCE);
     err_t err = rpc_wait(recall, deadline);

@@ -111,8 +111,10 @@ static err_t take_reply(struct file *file, struct permit_reply reply, uint32_t r
     if (arbitration_of(&file->inode).term < reply.term)
         TRY(refresh(file));
     const bool is_current = !arbitration_of(&file->inode).is_closing && !term_has_ended(&file->inode, reply.term);
-    if (reply.whole && is_current && recalls == file->permits.recalls)
+    if (reply.whole && is_current && recalls == file->permits.recalls) {
         keep_whole(file, reply.whole, reply.term, asked_at);
+        file->permits.is_sole_writer = reply.is_sole_writer;
+    }
     return E_OK;
 }
 
@@ -279,6 +281,7 @@ void permits_serve_recall(struct fs *fs, struct envelope *request)
         return;
     }
     struct file *file = file_find(fs, object);
+    fs->files.recalls++;
     if (file)
         give_up_permits(file);
     if (!file || !file->commit_at) {

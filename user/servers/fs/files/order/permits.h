@@ -8,7 +8,8 @@
  * 1. The arbiter gives a permit only after it has recalled each other server whose ranges overlap, unless both only
  *    read or both only append. An append counts for the whole file. It serves the requests for one file in order.
  * 2. A permit is for one call. If it excludes nobody else, it is for the whole file and for PERMIT_TIME instead.
- * 3. A write whose permit is recalled before it has been buffered is committed before it returns.
+ * 3. A write whose permit is recalled before it has been buffered is committed before it returns. If the
+ *    permit's term has ended, it is made again under a new one.
  * 4. Each request names the server's *batch*, a token that changes only when all writes under earlier permits have been
  *    committed. A newer batch clears that server's ranges.
  * 5. Tables are not stored. An arbiter that has just restarted, or has replaced another, first recalls every server.
@@ -54,6 +55,7 @@ struct PACKED permit_reply {
     uint8_t whole;      /* the enum permit_access for the whole file */
     uint8_t has_waited; /* for a recall */
     uint32_t term;
+    uint8_t is_sole_writer; /* no other has been recalled lately, whose commit could still be in flight by rule 3 */
 };
 
 /* Of an open file. */
@@ -61,7 +63,8 @@ struct permits {
     uint8_t whole; /* its access to the whole file, until `whole_until` and in that generation of the lease */
     uint64_t whole_until;
     uint32_t lease;
-    uint32_t term;          /* of `whole` */
+    uint32_t term; /* these two: of `whole` */
+    bool is_sole_writer;
     uint64_t arbiter_until; /* for which the arbiter in file->inode counts as current */
     uint32_t arbiter;       /* the node that was asked last, or 0 */
     uint64_t batch;         /* 0: the next request begins one */

@@ -76,7 +76,9 @@ static err_t recall_earlier_runs(struct fs *fs)
     TRY(lease_keep_holders(fs, &b.unanswered));
     if (!node_set_is_empty(&b.unanswered))
         return E_BUSY;
-    return node_set_is_empty(&lost) ? E_OK : lease_fence_others(fs);
+    if (node_set_is_empty(&lost))
+        return E_OK;
+    return lease_fence_others(fs);
 }
 
 static void earlier_runs_task(struct fs *fs)

@@ -212,28 +212,24 @@ static const struct range_lock *lock_of(const struct opener *o, uint64_t index)
 }
 
 /* It commits without file.sync, which would take the report of a failure from the program. */
-static bool has_untold_failure(const struct opener *o)
-{
-    return o->flags & OPEN_WRITE && o->failures_told_to_sync != o->file->failures;
-}
-
 static err_t on_save(struct request *r, const struct recovery_save_in *in, struct recovery_save_out *out)
 {
     struct data_file *saved = request_scratch(r);
     struct opener *o;
     TRY(admit_on_file(r, in->authority, &o));
     struct file *file = o->file;
+    (void)opener_settle_position(o); /* the next append needs no position */
     *saved = (struct data_file){
         .volume = the_fs.roster->volume, .position = o->position, .flags = o->flags, .user = o->user};
     mutex_lock(&file->mutex);
     const bool has_stores_left = o->flags & OPEN_WRITE && file_commit_both(file) != E_OK;
     mirror_describe(file, saved);
     mutex_unlock(&file->mutex);
-    if (has_stores_left || has_untold_failure(o)) /* the next call would take the error from the task */
+    if (has_stores_left || opener_owes_error(o)) /* the next call would take the error from the task */
         return E_AGAIN;
     TRY(opener_attributes(o, &saved->attributes));
     saved->has_locks = lock_of(o, 0) != NULL;
-    if (has_untold_failure(o) || (saved->has_locks && locks_lost(file)))
+    if (opener_owes_error(o) || locks_lost_by(file, o->id))
         return E_AGAIN;
     *out = (struct recovery_save_out){(const void *)saved, sizeof *saved};
     if (in->with_path)

@@ -1,0 +1,80 @@
+/* Remembers whose removed files the reaper has yet to delete, and asks the other servers about theirs. */
+#include "accounts/removals.h"
+#include "heal/heal.h"
+#include "quorum/broadcast.h"
+
+#define REMOVAL_POLL (SECOND / 5)
+
+struct removal {
+    uint32_t payer;
+    uint64_t queued; /* fs->reaper.queued after its last one */
+};
+
+/* Also drops the entries of removals that are finished. */
+static struct removal *find_removal(struct fs *fs, uint32_t payer)
+{
+    struct removal *all = fs->accounts.removals.at, *found = NULL;
+    size_t count = 0;
+    EACH (const struct removal, removal, fs->accounts.removals) {
+        if (removal->queued <= fs->reaper.finished)
+            continue;
+        if (removal->payer == payer)
+            found = &all[count];
+        all[count++] = *removal;
+    }
+    fs->accounts.removals.bytes = count * sizeof *all;
+    return found;
+}
+
+static void note(struct fs *fs, uint32_t payer)
+{
+    const struct removal latest = {payer, fs->reaper.queued};
+    struct removal *known = find_removal(fs, payer);
+    if (known)
+        *known = latest;
+    else
+        array_add(&fs->accounts.removals, SLICE_OF(latest));
+}
+
+void removals_note(struct fs *fs, struct removal_payers payers)
+{
+    if (payers.owner != OWNER_ADMIN)
+        note(fs, payers.owner);
+    if (id_is_group(payers.group))
+        note(fs, payers.group);
+}
+
+bool removals_are_pending(struct fs *fs, uint32_t payer)
+{
+    return find_removal(fs, payer) != NULL;
+}
+
+/* Blocks. Each refusal asks, so it does not wait long for a server that is silent. */
+static bool are_pending_elsewhere(struct fs *fs, uint32_t payer)
+{
+    const struct packed_id item = {0};
+    struct node_set others;
+    if (fs_find_nodes_up(fs, &others) != E_OK)
+        return false;
+    node_set_remove(&others, fs->node);
+    const struct rpc_header question = {.op = RPC_IS_OPEN, .epoch = QUERY_REMOVALS, .object = payer};
+    struct broadcast b = broadcast_begin(fs, question, SLICE_OF(item), others);
+    broadcast_through_forwarders(&b);
+    broadcast_directly(&b, RELAY_PATIENCE);
+    const bool is_pending = *(const bool *)b.is_found.at;
+    broadcast_end(&b);
+    return is_pending;
+}
+
+bool removals_make_room(struct fs *fs, uint32_t payer, bool (*fits)(void *), void *context)
+{
+    const uint64_t deadline = host_now() + PATIENCE;
+    reaper_flush(fs);
+    for (;; pause_for(REMOVAL_POLL)) {
+        const bool may_free_more = are_pending_elsewhere(fs, payer) && host_now() < deadline;
+        if (fits(context))
+            return true;
+        if (!may_free_more)
+            return false;
+    }
+}
