@@ -296,6 +296,7 @@ static err_t make_work_directory(struct fs *fs, const char *name, uint64_t *inod
 static err_t restore(struct fs *fs)
 {
     batch.bytes = 0;
+    world.fresh_starts++;
     TRY(visit_entries(fs, (struct comparison){.inode = ROOT_INODE, .only_added = true}, remove_tree));
     reaper_flush(fs);
     TRY(snapshots_reserve_ranges(fs, last_range));
@@ -384,6 +385,7 @@ static void replace_cluster(void)
         power_off(node);
         world.nodes[node].drained = false;
     }
+    world.fresh_starts++;
     world.roster = NULL;
     world.roster_revision = 0;
     start_cluster(3 + (uint32_t)below(3), DISK_BYTES, false);

@@ -286,7 +286,7 @@ void scenario_joint_commits(void)
     world.level = LEVEL_JOINT_COMMITS - 1;
     start_cluster(NODES, 16 << 20, false);
     world.delay_of = delay_of;
-    world.keeps_order = true;
+    world.keeps_order = world.forges_permits = true;
     no_offers_below_their_level();
     world.level = TABLES_LEVEL_NOW;
     append_once((struct delays){0});

@@ -51,6 +51,24 @@ void revoke_lease(uint32_t node)
     }
 }
 
+void revoke_grants_of(uint32_t node)
+{
+    EACH (struct holder, holder, holders) {
+        if (holder->fs == on(node))
+            end_grant(holder);
+    }
+}
+
+bool is_granted(uint64_t fence)
+{
+    EACH (const struct holder, holder, holders) {
+        const struct node *n = &world.nodes[machine_of(holder->fs->node)];
+        if (fence && holder->fence == fence)
+            return !n->isolated || true_now() - n->isolated_at <= LEASE_LENGTH;
+    }
+    return false;
+}
+
 uint32_t count_grants(const char *name_part)
 {
     uint32_t count = 0;

@@ -1,10 +1,10 @@
 /* Runs seeds, each in a process of its own. The seed also selects the scenario.
  *
  *     fs [--seed FIRST] [--seeds COUNT] [--scenario NAME] [--trace] [--stop] [--fixture FILE|-] [--level N] [--files
- * COUNT] [--numbers plain|sparse|large]
+ * COUNT] [--numbers plain|sparse|large] [--strict]
  *
  * The seed also selects the nodes' numbers, unless --numbers does. With `large`, they work as in a large cluster. */
-#include "sim.h"
+#include "oracles/oracles.h"
 
 #include <sqlite3.h>
 #include <stdarg.h>
@@ -16,6 +16,7 @@
 #define DIRECTED_MAX   89u /* the first seeds of a cycle; rules.mk runs more than these */
 #define SNAPSHOT_SEEDS 20u /* of each cycle */
 #define BACKUP_SEEDS   5u
+#define LINK_SEEDS     12u
 
 struct scenario {
     const char *name;
@@ -118,6 +119,8 @@ static const struct scenario named[] = {{"faults", scenario_faults},
                                         {"model", scenario_model},
                                         {"relays", scenario_relays},
                                         {"terms", scenario_terms},
+                                        {"values", scenario_values},
+                                        {"bad-links", scenario_bad_links},
                                         {"unmirror-full-disk", scenario_unmirror_full_disk},
                                         {"full-roster", scenario_full_roster},
                                         {"clients", scenario_clients},
@@ -155,6 +158,8 @@ static struct scenario scenario_of_seed(void)
         return scenario_named("snapshot faults");
     if (index >= CYCLE - SNAPSHOT_SEEDS - BACKUP_SEEDS)
         return scenario_named("backup");
+    if (index >= CYCLE - SNAPSHOT_SEEDS - BACKUP_SEEDS - LINK_SEEDS)
+        return scenario_named("bad-links");
     return scenario_named(seed % 4 ? "faults" : "model");
 }
 
@@ -199,7 +204,9 @@ static void choose_numbers(void)
 static void scenario_task(struct fs *unused)
 {
     choose_numbers();
+    oracles_begin();
     scenario_of_seed().run();
+    oracles_report(seed);
     exit(0);
 }
 
@@ -222,6 +229,7 @@ int main(int argc, char **argv)
     bool stop = false;
     for (int i = 1; i < argc; i++) {
         world.trace |= !strcmp(argv[i], "--trace");
+        world.is_strict |= !strcmp(argv[i], "--strict");
         stop |= !strcmp(argv[i], "--stop");
         if (!strcmp(argv[i - 1], "--seed"))
             seed = strtoull(argv[i], NULL, 10);

@@ -3,18 +3,20 @@
 #   make sim-fs-sanitized                the same under ASan and UBSan
 #   make mutants-fs [ONLY=PART]          the simulator must find every mutant of tests/sim/fs/mutants
 FS_SIM := $(BUILD)/sim/fs
-FS_SIM_SOURCES := $(FS_CORE) lib/base/crc32c.c lib/base/format.c $(wildcard tests/sim/fs/*.c)
+FS_SIM_SOURCES := $(FS_CORE) lib/base/crc32c.c lib/base/format.c $(wildcard tests/sim/fs/*.c tests/sim/fs/oracles/*.c)
 FS_SIM_OBJECTS := $(FS_SIM_SOURCES:%.c=$(BUILD)/sim/%.o)
 FS_SIM_CFLAGS := $(FS_INCLUDE) -D_GNU_SOURCE -fno-strict-aliasing
+# The calls that the oracles observe: tests/sim/wrap.h.
+FS_SIM_LDFLAGS = -fuse-ld=lld $(shell sed -n 's/^PROBE(\(.*\));/-Wl,--wrap=\1/p' tests/sim/fs/oracles/*.c)
 HASHRING_SIM := $(BUILD)/sim/hashring
 $(FS_SIM_OBJECTS) $(BUILD)/sim/tests/sim/hashring/balance.o: SIM_CFLAGS += $(FS_SIM_CFLAGS)
 $(FS_SIM_OBJECTS): | $(THIRD)/xxhash/src.stamp
 $(FS_SIM): $(FS_SIM_OBJECTS) $(BUILD)/sim/tools/linear/linear.o
-	@$(CLANG) $^ -lsqlite3 -o $@
+	@$(CLANG) $(FS_SIM_LDFLAGS) $^ -lsqlite3 -o $@
 # The same under ASan and UBSan.
 FS_SANITIZED := $(BUILD)/sim/fs-sanitized
 $(FS_SANITIZED): $(FS_SIM_SOURCES:%.c=$(SANITIZED)/%.o) $(BUILD)/sim/tools/linear/linear.o
-	@$(CLANG) $(HOST_CFLAGS) -fuse-ld=lld $^ -lsqlite3 -o $@
+	@$(CLANG) $(HOST_CFLAGS) $(FS_SIM_LDFLAGS) $^ -lsqlite3 -o $@
 $(HASHRING_SIM): $(BUILD)/sim/tests/sim/hashring/balance.o $(BUILD)/sim/lib/hashring/src/hashring.o
 	@$(CLANG) $^ -lm -o $@
 -include $(FS_SIM_OBJECTS:.o=.d)
@@ -33,9 +35,11 @@ SIM_TESTS += $(call fs_kept_seeds,faults,567 2258 2741 3254) $(call fs_kept_seed
 SIM_TESTS += $(FS_SIM),--seeds,93 $(FS_FIXTURES:%=$(FS_SIM),--fixture,%) $(FS_SIM),--level,3,--fixture,$(firstword $(FS_FIXTURES)) \
   $(HASHRING_SIM),100
 SIM_TESTS += $(FS_SANITIZED),--seeds,4 $(FS_SIM),--scenario,mixed,--seeds,36
-SIM_TESTS += $(foreach name,terms relays full-roster clients crowd-of-readers crowd-on-slow-disks crowd-on-slow-network,$(FS_SIM),--scenario,$(name),--seeds,2)
+SIM_TESTS += $(FS_SIM),--scenario,bad-links,--seeds,20
+SIM_TESTS += $(foreach name,terms values relays full-roster clients crowd-of-readers crowd-on-slow-disks crowd-on-slow-network,$(FS_SIM),--scenario,$(name),--seeds,2)
 LONG_TESTS_simulators += $(FS_SIM),--scenario,thousand-nodes $(FS_SIM),--numbers,large,--seeds,150 $(HASHRING_SIM)
 LONG_TESTS_simulators += $(FS_SIM),--scenario,mixed,--seed,37,--seeds,1000 $(FS_SANITIZED),--scenario,mixed,--seeds,20
+LONG_TESTS_simulators += $(FS_SIM),--scenario,bad-links,--seed,21,--seeds,500 $(FS_SANITIZED),--scenario,bad-links,--seeds,10
 LONG_TESTS_simulators += $(FS_SIM),--scenario,joint-faults,--seeds,100 $(FS_SANITIZED),--scenario,joint-faults,--seeds,10
 LONG_TESTS_simulators += $(FS_SIM),--seed,94,--seeds,200 $(FS_SANITIZED),--seeds,60 $(FS_SIM),--files,100000
 
@@ -46,6 +50,6 @@ sim-fs-sanitized: $(FS_SANITIZED)
 	@$(FS_SANITIZED) --seeds $(SEEDS) --seed $(SEED)
 mutants-fs: $(FS_SIM)
 	@$(PYTHON) tools/check/mutants.py --out $(BUILD)/mutants --compiler $(CLANG) --objects $(BUILD)/sim --only '$(ONLY)' \
-	  --flags '$(SIM_CFLAGS) $(FS_SIM_CFLAGS) -lsqlite3' --sources '$(FS_SIM_SOURCES) tools/linear/linear.c' \
+	  --flags '$(SIM_CFLAGS) $(FS_SIM_CFLAGS) $(FS_SIM_LDFLAGS) -lsqlite3' --sources '$(FS_SIM_SOURCES) tools/linear/linear.c' \
 	  --copy user/lib/vfs --copy user/lib/layout --copy user/libos/include --patches tests/sim/fs/mutants --seeds 300 \
 	  --arguments='--numbers plain'

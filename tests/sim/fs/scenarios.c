@@ -123,9 +123,20 @@ static err_t commit_after_collection(struct slice data, bool is_hidden)
     mutex_lock(&o.file->mutex);
     pause_for(SECOND);
     world.delay_of = is_hidden ? hide_open_files : NULL;
-    OK(sweep_everywhere(on(1), FS_REPAIR));
-    pause_for(40 * SECOND);
+    for (uint32_t i = 0; i < 2; i++) { /* a store that loses the race for the new generation keeps its copy */
+        OK(sweep_everywhere(on(1), FS_REPAIR));
+        pause_for(20 * SECOND);
+    }
     world.delay_of = NULL;
+    struct inode inode;
+    OK(inode_read(on(1), o.file->id, &inode));
+    EXPECT((inode.fields.generation != o.file->upload_generation) == is_hidden);
+    file_adopt(o.file, inode.value);
+    node_set_add(&on(3)->rpc.suspects, value_writer(inode.value)); /* so that it makes no offer */
+    value_drop(inode.value);
+    struct buffer *chunk = NULL;
+    EXPECT((chunk_read(on(2), blocks_find(o.file, 0)->chunk, &chunk) != E_OK) == is_hidden);
+    buffer_drop(chunk);
     mutex_unlock(&o.file->mutex);
     return opener_close(&o);
 }
@@ -285,6 +296,7 @@ void scenario_memory(void)
     }
     expect_samples(3);
     restart_all();
+    world.fresh_starts++;
     await_health(on(1));
     EXPECT(on(1)->roster->in_memory && list_names(on(2), "", &names) == 0);
     write_samples();

@@ -119,6 +119,11 @@ struct world {
     uint32_t level;      /* the cluster's format level */
     const char *fixture; /* a partition to check, or "-" to write a new one to standard output */
     uint64_t (*delay_of)(uint32_t from, const struct envelope *); /* or NULL. DEADLINE_NEVER loses the message */
+    void (*on_tick)(void); /* or NULL. It is called every few milliseconds, and must not block */
+    uint32_t fresh_starts; /* how often the scenario has discarded all data */
+    bool may_lose_data;    /* the scenario takes more than the replicas can survive, or changes registers itself */
+    bool forges_permits;
+    bool is_strict; /* what the oracles otherwise only report fails the seed */
     bool has_full_lock_table, has_space_shares;
     bool trace;
 };
@@ -189,6 +194,8 @@ err_t write_as(struct fs *fs, uint32_t user, const char *path, uint64_t offset, 
 void expire_grants(void); /* those of servers that are off, or isolated for longer than a lease */
 void revoke_grants(const char *name_part);
 void revoke_lease(uint32_t node);
+void revoke_grants_of(uint32_t node);
+bool is_granted(uint64_t fence);
 uint32_t count_grants(const char *name_part);
 
 /* helpers.c */
@@ -226,6 +233,8 @@ void scenario_open_files(void);
 void scenario_shared_writes(void);
 void scenario_write_order(void);
 void scenario_terms(void);
+void scenario_bad_links(void);
+void scenario_values(void);
 void scenario_joint_commits(void);
 void scenario_joint_faults(void);
 

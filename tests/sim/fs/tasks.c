@@ -7,6 +7,7 @@
 #define STACK_BYTES   (256u << 10)
 #define SLEEPERS_MAX  (1u << 15)
 #define EVENT_BUCKETS 4093u
+#define TICK          (20 * MILLISECOND)
 #define TIME_LIMIT    (SECOND * 20000)
 
 struct task {
@@ -207,7 +208,10 @@ static void run_next_task(void)
 {
     struct task *waiter = current;
     const uint32_t next = next_to_wake();
+    const uint64_t before = now;
     now = larger(now, wake_times[next]);
+    if (world.on_tick && now / TICK != before / TICK)
+        world.on_tick();
     EXPECT(now < TIME_LIMIT);
     current = sleepers[next];
     leave_bucket(current);

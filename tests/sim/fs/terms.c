@@ -6,6 +6,7 @@
 static struct opener openers[NODES + 1];
 static bool strips_terms; /* from node 2's requests, as if it ran release 0.7 */
 static uint64_t stalled_until;
+static uint64_t answer_delay, delayed_call; /* of the next permit for node 2 */
 
 static uint64_t delay_of(uint32_t from, const struct envelope *e)
 {
@@ -13,7 +14,9 @@ static uint64_t delay_of(uint32_t from, const struct envelope *e)
         e->body->bytes = offsetof(struct permit_request, term);
     if (from == 2 && e->header.op >= RPC_READ && host_now() < stalled_until)
         return stalled_until - host_now();
-    return 0;
+    if (from == 2 && e->header.op == RPC_PERMIT && answer_delay && !delayed_call)
+        delayed_call = e->header.call;
+    return e->header.op == RPC_REPLY && delayed_call && e->header.call == delayed_call ? answer_delay : 0;
 }
 
 static struct slice text(const char *string)
@@ -157,6 +160,38 @@ static void paused_writer_is_fenced(uint32_t arbiter, err_t (*next_call)(struct 
     end_case("new!");
 }
 
+/* The second write cannot join the first, whose commit then fails. */
+static void write_learns_of_loss_that_it_causes(void)
+{
+    begin_case(1);
+    OK(opener_write(&openers[3], 0, text("new"), (struct origin){.fence = {9, 6}}));
+    OK(opener_sync(&openers[3]));
+    OK(opener_write(&openers[2], 0, text("older"), (struct origin){.fence = {9, 5}}));
+    EXPECT_ERROR(call_write(&openers[2]), E_STALE_FENCE);
+    EXPECT_ERROR(opener_sync(&openers[2]), E_STALE_FENCE);
+    end_case("new");
+}
+
+static void write_task(struct fs *fs)
+{
+    write_on(2, 0, "late");
+    openers[2].position = 1;
+}
+
+/* The old arbiter's answer arrives in the next term. Nothing was buffered, so nothing is lost. */
+static void late_permit_loses_no_write(void)
+{
+    begin_case(1);
+    answer_delay = PATIENCE / 2;
+    host_spawn(on(2), write_task);
+    pause_for(SECOND);
+    cut_link(1, 3, true);
+    sync_on(3, 0, "other");
+    while (!openers[2].position)
+        pause_for(SECOND);
+    end_case("later");
+}
+
 /* Node 2's permit is for a range that nobody else wants. */
 static void writer_of_other_bytes_is_spared(void)
 {
@@ -223,7 +258,7 @@ static void keep_old_permit(void)
     sync_on(2, 0, "first");
     const struct permits before = openers[2].file->permits;
     pause_writer(2 * SILENCE);
-    write_on(3, 0, "second");
+    write_on(3, 0, "2nd");
     resume_writer();
     write_on(3, 0, "second");
     openers[2].file->permits = before;
@@ -315,6 +350,7 @@ static void arbiter_of_earlier_release_fences_nobody(void)
     struct inode inode;
     begin_case(1);
     restart(1);
+    sync_on(2, 0, "old");
     write_on(2, 0, "kept");
     EXPECT(term_now() > FIRST_TERM);
     OK(path_lookup(on(4), "file", &inode));
@@ -341,6 +377,8 @@ void scenario_terms(void)
         cut_link_loses_nothing(arbiter);
     for (size_t i = 0; i < sizeof calls / sizeof *calls; i++)
         paused_writer_is_fenced(1 + (uint32_t)below(3), calls[i]);
+    write_learns_of_loss_that_it_causes();
+    late_permit_loses_no_write();
     writer_of_other_bytes_is_spared();
     term_spares_other_writers();
     long_pause_is_not_forgotten(false);
