@@ -2,8 +2,9 @@
 
 A file has one writer, and each version of it has a higher number. A read must give a whole version, no older than the one
 acknowledged before the read began. In the end, a log must hold each acknowledged line once, in order. A command that fails
-promises nothing, and may have taken effect.
+promises nothing, and may have taken effect. order.py adds files that all nodes write.
 """
+import functools
 import hashlib
 import json
 import random
@@ -14,8 +15,11 @@ from dataclasses import dataclass, field
 from shoalcluster.client import Cluster
 from shoalcluster.paths import ClusterError
 
+from .order import SharedFile
+
 FOLDER = "/data/nemesis"
 LINES = (20, 2000, 20000)  # of a node's files: in the inode, in one chunk, in several
+SHARED_FILES = 3
 PAUSE_S = 0.3  # between a node's commands, in which others can use its shell
 
 
@@ -59,6 +63,7 @@ class Workload:
         self.cluster, self.seed, self.limit_s = cluster, seed, limit_s
         self.files = {node: [File(f"{FOLDER}/{node}-{lines}", lines) for lines in LINES] for node in nodes}
         self.logs = {node: Log(f"{FOLDER}/{node}-log") for node in nodes}
+        self.shared = [SharedFile(f"{FOLDER}/shared-{number}") for number in range(SHARED_FILES)]
         self.inspector = nodes[-1]  # the first node has the roster's manager, and mostly the leader
         self.problems: list[str] = []
         self.successes = dict.fromkeys(nodes, 0)
@@ -66,9 +71,9 @@ class Workload:
         self.ending = threading.Event()
         self.threads = [threading.Thread(target=self.work, args=(node,), daemon=True) for node in nodes]
 
-    def run(self, node: int, command: str) -> tuple[bool, str]:
+    def run(self, node: int, command: str, on_output: Callable[[bytes], None] | None = None) -> tuple[bool, str]:
         try:
-            result = self.cluster.exec(node, command, limit=self.limit_s)
+            result = self.cluster.exec(node, command, limit=self.limit_s, on_output=on_output)
         except (ClusterError, OSError) as error:  # the node is off
             if "still ran" in str(error):
                 self.problems.append(str(error))
@@ -102,11 +107,22 @@ class Workload:
             self.note(f"{file.path} is missing, after {oldest} was acknowledged")
         return done
 
+    def share(self, node: int, draw: random.Random) -> bool:
+        file, run, kind = draw.choice(self.shared), functools.partial(self.run, node), draw.randrange(3)
+        if kind == 0:
+            return file.write_and_hold(run)
+        if kind == 1:
+            return file.write_and_close(run)
+        return file.read(run, self.note)
+
     def work(self, node: int) -> None:
         draw = random.Random(f"files {self.seed} {node}")
         everything = [file for files in self.files.values() for file in files]
         while not self.ending.wait(PAUSE_S):
-            kind = draw.randrange(3)
+            kind = draw.randrange(6)
+            if kind >= 3:
+                self.successes[node] += self.share(node, draw)
+                continue
             self.successes[node] += (self.replace(node, draw.choice(self.files[node])) if kind == 0 else
                                      self.append(node) if kind == 1 else self.read(node, draw.choice(everything)))
 
@@ -120,6 +136,9 @@ class Workload:
 
     def start(self) -> None:
         self.wait_until("/data is created", lambda: self.run(self.inspector, f"mkdir -p {FOLDER}")[0])
+        run = functools.partial(self.run, self.inspector)
+        for file in self.shared:
+            self.wait_until(f"{file.path} is created", functools.partial(file.write_and_close, run))
         for thread in self.threads:
             thread.start()
 
@@ -140,6 +159,8 @@ class Workload:
             thread.join()
         for file in (file for files in self.files.values() for file in files if file.acknowledged):
             self.note(None if self.read(node, file) else f"{file.path} cannot be read")
+        for shared in self.shared:
+            self.note(None if shared.read(functools.partial(self.run, node), self.note) else f"{shared.path} cannot be read")
         for log in (log for log in self.logs.values() if log.acknowledged):
             self.note(log.judge(self.run(node, f"cat {log.path}")[1]))
 

@@ -1,4 +1,4 @@
-"""Clients on the nodes of a live cluster (user/bin/load), and the record of what was said to them and what they said.
+"""Clients on the nodes of a live cluster (tests/guest/load), and the record of what was said to them and what they said.
 
 The record is a file of JSON lines with the host's clock in "h":
 
