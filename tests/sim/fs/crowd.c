@@ -38,7 +38,8 @@ static void write_part(struct fs *fs)
     OK(opener_open(fs, "shared", OPEN_WRITE, 0, NO_FENCE, &o));
     for (uint32_t i = 0; i < SYNCS; i++) {
         OK(opener_write(&o, (fs->node - 1ull) * LINE_BYTES, pattern(fs->node, LINE_BYTES), NO_ORIGIN));
-        OK(file_commit(o.file));
+        OK(file_commit(opener_enter(&o)));
+        mutex_unlock(&o.file->mutex);
     }
     OK(opener_close(&o));
     running--;
