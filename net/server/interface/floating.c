@@ -8,6 +8,9 @@
  * 3. If another host claims the address, the holder falls silent and probes again.
  * 4. The holder drops the address when the lock is lost, when renewals have ceased, and when the hardware clock shows
  *    that the machine was paused, which the lease does not notice. It then closes the lock's only handle.
+ * 5. The hardware clock counts whole seconds, so a short pause may not show. The holder therefore also answers only
+ *    while that clock is before the end of the lease. It then overruns the lease by under a second, which the next
+ *    holder's probes outlast. This needs a hardware clock that runs during a pause, within 2 % of the other clock.
  *
  * lwIP accepts packets for the address through a second netif. Its link is never up, so no route uses it and no
  * connection gets the address as its source. */
@@ -18,6 +21,7 @@
 
 #include <abi/cluster_address.h>
 #include <base/assert.h>
+#include <base/time_units.h>
 #include <os/fence.h>
 #include <os/log.h>
 #include <os/service.h>
@@ -27,20 +31,24 @@
 #include <string.h>
 
 enum { TERM_MS = 750, ABANDONED_MS = 5000, UNEXPLAINED_MS = 1500 };
+enum { DRIFT_DIVISOR = 50 };
 enum { PROBES = 4, PROBE_MS = 250, ANNOUNCEMENTS = 3, ANNOUNCE_MS = 1000 };
 enum { CLAIMS_OF_A_RIVAL = 5, RIVAL_MS = 2000 }; /* a previous holder objects fewer times */
 _Static_assert(TERM_MS<PROBES * PROBE_MS && TERM_MS> 3 * CLUSTER_ADDRESS_RENEW_MS, "rules 1 and 2");
+_Static_assert(PROBES *PROBE_MS >= MS_PER_S, "rule 5");
 
 static struct {
     ip4_addr_t address; /* 0: none is configured */
     struct netif netif;
     handle_t lock;
-    uint64_t until_ns;
+    uint64_t until_ns, lease_ns;
     bool is_probing, was_paused;
     uint32_t sent;   /* probes, or else announcements */
     uint32_t claims; /* by other hosts, since this one last answered */
     uint64_t claimant;
     uint64_t hardware_s, hardware_read_us;
+    int64_t least_lead_us; /* of the hardware clock over the monotonic one. Each renewal of the lease allows it some
+                              drift */
     struct timer step, abandoned;
 } floating;
 
@@ -49,15 +57,32 @@ static void set_timer(struct timer *t, uint64_t ms)
     timer_set(t, timer_now_us() + ms * 1000);
 }
 
-/* The hardware clock counts whole seconds, and jumps by more than 2^32 when it is set. */
+static int64_t lead_us(uint64_t hardware_s, uint64_t monotonic_ns)
+{
+    return (int64_t)(hardware_s * US_PER_S - monotonic_ns / NS_PER_US);
+}
+
+static void start_comparing_clocks(void)
+{
+    floating.hardware_read_us = timer_now_us();
+    floating.hardware_s = port_hardware_clock_s();
+    floating.least_lead_us = lead_us(floating.hardware_s, port_clock_ns());
+}
+
+/* The hardware clock jumps by more than 2^32 when it is set. Short pauses add up. */
 static void look_for_pause(void)
 {
     const uint64_t now_us = timer_now_us();
     if (now_us == floating.hardware_read_us)
         return;
-    const uint64_t hardware_s = port_hardware_clock_s(), passed_s = hardware_s - floating.hardware_s;
-    const uint64_t noticed_ms = (port_clock_ns() / 1000 - floating.hardware_read_us) / 1000;
-    if (passed_s <= UINT32_MAX && passed_s * 1000 > noticed_ms + UNEXPLAINED_MS) {
+    const uint64_t hardware_s = port_hardware_clock_s();
+    if (hardware_s - floating.hardware_s > UINT32_MAX) {
+        start_comparing_clocks();
+        return;
+    }
+    const int64_t lead = lead_us(hardware_s, port_clock_ns());
+    floating.least_lead_us = LWIP_MIN(floating.least_lead_us, lead);
+    if (lead - floating.least_lead_us > UNEXPLAINED_MS * (int64_t)US_PER_MS) {
         floating.was_paused = true;
         set_timer(&floating.abandoned, 0); /* lwIP may be in the middle of a connection's work */
     }
@@ -70,7 +95,9 @@ static bool answers(void)
     if (!floating.lock)
         return false;
     look_for_pause();
-    return !floating.is_probing && !floating.was_paused && port_clock_ns() < floating.until_ns;
+    if (floating.is_probing || floating.was_paused || port_clock_ns() >= floating.until_ns)
+        return false;
+    return lead_us(floating.hardware_s, floating.lease_ns) <= floating.least_lead_us; /* rule 5 */
 }
 
 /* A DHCP server may have leased the address to this node, which must then stay reachable. */
@@ -225,10 +252,9 @@ err_t floating_handle_hold(struct request *r, const struct net_hold_cluster_addr
     drop();
     add_netif();
     floating.lock = request_take(r, in->lock);
-    floating.until_ns = floating.claims = 0;
+    floating.until_ns = floating.lease_ns = floating.claims = 0;
     floating.was_paused = false;
-    floating.hardware_read_us = timer_now_us();
-    floating.hardware_s = port_hardware_clock_s();
+    start_comparing_clocks();
     set_timer(&floating.abandoned, ABANDONED_MS);
     probe_after(0);
     return E_OK;
@@ -247,6 +273,9 @@ err_t floating_handle_renew(struct request *r, const struct net_renew_cluster_ad
         return E_STALE_FENCE;
     }
     floating.until_ns = LWIP_MIN(term_ns, lease_ns);
+    if (floating.lease_ns && lease_ns > floating.lease_ns)
+        floating.least_lead_us += (int64_t)((lease_ns - floating.lease_ns) / NS_PER_US / DRIFT_DIVISOR);
+    floating.lease_ns = lease_ns;
     if (!netif_is_link_up(&net.netif)) /* the next link may have another MAC address, or lead to other hosts */
         probe_after(PROBE_MS);
     if (!floating.was_paused)

@@ -111,8 +111,9 @@ static void test_a_hung_address_server_loses_the_address(void)
 static void test_answers_end_with_the_lease_and_resume_with_it(void)
 {
     start_holding();
-    the_lock.until_ns = os_deadline_ms(100);
+    the_lock.until_ns = os_deadline_ms(1100); /* the last second is sure only at some phases of the hardware clock */
     CHECK(renew());
+    renew_for(1000);
     machine_run(100);
     CHECK(!answers());
     renew_for(2 * LEASE_MS);
@@ -158,6 +159,34 @@ static void test_a_pause_drops_the_address_but_setting_the_clock_does_not(void)
     machine_run(2);
     CHECK(has_logged("the machine was paused"));
     check_dropped();
+}
+
+static void test_short_pauses_add_up(void)
+{
+    start_holding();
+    for (uint32_t pauses = 0; pauses < 3; pauses++) {
+        hardware_clock_lead_s++;
+        (void)answers();
+        machine_run(1);
+    }
+    CHECK(has_logged("the machine was paused"));
+    check_dropped();
+}
+
+/* The pause ends just before a tick of the hardware clock, when it shows least. */
+static void test_a_pause_that_does_not_show_does_not_prolong_the_lease(void)
+{
+    start_holding();
+    renew_for(2000);
+    while (os_deadline_ms(0) / 1000000 % 1000 != 900) {
+        renew();
+        machine_run(1);
+    }
+    the_lock.until_ns = os_deadline_ms(700);
+    renew();
+    hardware_clock_lead_s++;
+    machine_run(1);
+    CHECK(!answers() && !has_logged("the machine was paused"));
 }
 
 static void test_the_holder_yields_to_another_host(void)
@@ -219,6 +248,8 @@ int main(void)
     RUN_APART(test_a_lost_lock_ends_connections_silently);
     RUN_APART(test_a_holder_that_leaves_resets_its_connections);
     RUN_APART(test_a_pause_drops_the_address_but_setting_the_clock_does_not);
+    RUN_APART(test_short_pauses_add_up);
+    RUN_APART(test_a_pause_that_does_not_show_does_not_prolong_the_lease);
     RUN_APART(test_the_holder_yields_to_another_host);
     RUN_APART(test_the_node_keeps_its_own_address_for_the_rest);
     RUN_APART(test_only_the_admin_role_controls_the_address);
