@@ -78,6 +78,20 @@ static void test_an_append_follows_another_clients_data(void)
     AWAIT(is_durable("log", "theirs, our line.", 17));
 }
 
+static void test_an_append_that_outlasts_the_lease_is_placed_anew_or_reported(void)
+{
+    struct opened *file = must_open(alice, "log", NEW | OPEN_APPEND);
+    peers.end_locks = 0;
+    peers.takes_end_with = "theirs, ";
+    put_text(file, "ours");
+    CHECK(!opened_sync(file) && is_durable("log", "theirs, ours", 12) && peers.end_locks == 2);
+    peers.has_taken_end = true;
+    put_text(file, "late");
+    CHECK_EQUAL(opened_sync(file), E_IO);
+    peers.has_taken_end = false;
+    opened_release(file);
+}
+
 static void test_an_append_that_fails_is_reported(void)
 {
     struct opened *file = must_open(alice, "log", NEW | OPEN_APPEND);
@@ -153,6 +167,7 @@ int main(void)
     RUN(test_unstable_data_is_sent_again_after_a_restart);
     RUN(test_each_open_file_reports_a_late_error_once);
     RUN(test_an_append_follows_another_clients_data);
+    RUN(test_an_append_that_outlasts_the_lease_is_placed_anew_or_reported);
     RUN(test_an_append_that_fails_is_reported);
     RUN(test_random_requests_agree_with_a_model);
     return 0;

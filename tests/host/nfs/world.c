@@ -78,21 +78,33 @@ int host_connect(uint16_t port, uint16_t *source_port)
     return socket;
 }
 
-handle_t host_lock_end(uint64_t fsid, uint64_t fileid)
+void host_lock_end(uint64_t fsid, uint64_t fileid, struct end_lock *lock_out)
 {
     client_enter();
     peers.end_locks++;
     AWAIT(!peers.holds_end && !peers.is_end_locked);
     peers.is_end_locked = true;
     client_leave();
-    return 1;
 }
 
-void host_unlock_end(handle_t lock)
+bool host_end_is_sure(const struct end_lock *lock)
 {
+    if (!peers.takes_end_with)
+        return true;
+    stub_put("log", peers.takes_end_with, 0644);
+    peers.takes_end_with = NULL;
+    return false;
+}
+
+bool host_unlock_end(const struct end_lock *lock)
+{
+    client_enter();
     for (const struct stub_file *f = stub.files; f < stub.files + FILES; f++)
         CHECK(strncmp(f->name, "log", 3) != 0 || f->durable_size == f->attributes.size);
     peers.is_end_locked = false;
+    const bool was_held = !peers.has_taken_end;
+    client_leave();
+    return was_held;
 }
 
 bool host_ask_to_release(uint32_t prefix, uint32_t owner, uint32_t user, const void *handle, uint32_t handle_bytes)

@@ -46,6 +46,8 @@ extern bool clock_runs; /* at 100 times the real speed */
 extern struct peers {
     bool holds_end, is_end_locked; /* one of them appends; this client does */
     uint32_t end_locks;            /* that this client has asked for */
+    const char *takes_end_with;    /* one of them gets the lock once this client knows the end, and leaves this log */
+    bool has_taken_end;            /* while this client wrote */
     uint32_t left_id;              /* of a lock that its client would release */
 } peers;
 extern const struct identity *alice, *bob;

@@ -5,7 +5,10 @@
  *    releases the lock only when the bytes are durable. A restart of the server so cannot move the end back.
  * 2. A file's batches are placed in order, and each is one user's. A request's bytes are never split between two.
  * 3. Any other use of the file's size or contents first waits for the bytes that were appended before it.
- * 4. Threads of a pool place the batches, so a caller that leaves cannot leave a lock behind. */
+ * 4. Threads of a pool place the batches, so a caller that leaves cannot leave a lock behind.
+ * 5. The lock ends with the node's lease, and the server checks no fencing token. So the holder writes only if the lock
+ *    is still sure when it knows the end. A WRITE that is delayed beyond the lease can still replace another node's
+ *    append. A holder that has lost the lock by the time its bytes are durable therefore reports an error. */
 #include <base/compare.h>
 #include <stdlib.h>
 #include <string.h>
@@ -60,35 +63,55 @@ static void wake_placer(void)
         placers++;
 }
 
-/* With the node's gate. */
-static err_t write_at_end(const struct batch *b, uint64_t *offset_out)
+/* With the node's gate. E_NO_SESSION: the lock may be lost, and nothing is written. */
+static err_t write_at_end(const struct batch *b, const struct end_lock *lock, uint64_t *offset_out)
 {
     struct node *node = b->node;
     uint32_t count;
     const err_t err = node_fetch_attributes(node, b->who);
     *offset_out = node->bytes;
     TRY(err);
+    if (!host_end_is_sure(lock))
+        return E_NO_SESSION;
     TRY(writes_add(node, b->who, *offset_out, b->data, b->bytes, &count));
     TRY(writes_commit(node));
     return count == b->bytes ? E_OK : E_NO_MEMORY;
 }
 
-/* The batch still grows while it waits for the lock. */
-static void place(struct batch *b)
+/* The batch still grows while it first waits for the lock. */
+static err_t try_to_place(struct batch *b, uint64_t *offset_out)
 {
     struct node *node = b->node;
     const uint64_t fsid = node->attributes.fsid, fileid = node->attributes.fileid;
-    uint64_t offset;
+    struct end_lock lock;
     client_leave();
-    const handle_t lock = host_lock_end(fsid, fileid);
+    host_lock_end(fsid, fileid, &lock);
     client_enter();
-    ASSERT(node->batch == b && node->placed_bytes + b->bytes == node->appended_bytes);
-    node->batch = NULL;
-    pthread_cond_broadcast(&has_placed);
+    if (node->batch == b) {
+        ASSERT(node->placed_bytes + b->bytes == node->appended_bytes);
+        node->batch = NULL;
+        pthread_cond_broadcast(&has_placed);
+    }
     (void)gate_enter(&node->gate);
-    const err_t err = write_at_end(b, &offset);
+    const err_t err = write_at_end(b, &lock, offset_out);
     gate_leave(&node->gate);
-    host_unlock_end(lock);
+    client_leave();
+    const bool was_held = host_unlock_end(&lock);
+    client_enter();
+    if (err || was_held)
+        return err;
+    host_warn("this node lost its lease during an append, which may have replaced that of another node");
+    return E_IO;
+}
+
+static void place(struct batch *b)
+{
+    struct node *node = b->node;
+    uint64_t offset;
+    err_t err;
+    do
+        err = try_to_place(b, &offset);
+    while (err == E_NO_SESSION);
     if (err)
         writes_note_error(node, err);
     while (!list_empty(&b->files)) {

@@ -20,9 +20,19 @@ bool host_resolve(const char *name);
  * 1024, and from that one if it is free. */
 int host_connect(uint16_t port, uint16_t *source_port);
 
+/* The cluster's lock on the end of a file. It ends with the node's lease. */
+struct end_lock {
+    handle_t handle;
+    uint64_t fence;
+    uint64_t asked_ns, asked_hardware_s;
+    char name[64];
+};
+
 /* Without the mutex, and blocks until no other client of the cluster appends to the file. */
-handle_t host_lock_end(uint64_t fsid, uint64_t fileid);
-void host_unlock_end(handle_t lock);
+void host_lock_end(uint64_t fsid, uint64_t fileid, struct end_lock *lock_out);
+bool host_end_is_sure(const struct end_lock *lock); /* false: the lock may be lost */
+/* Without the mutex, and blocks if the lock is not sure. False: it was lost. */
+bool host_unlock_end(const struct end_lock *lock);
 /* Without the mutex, and blocks for seconds at most. Has the client with this lock prefix run locks_release_left for
  * Shoal's `user`. Returns whether that has succeeded. */
 bool host_ask_to_release(uint32_t prefix, uint32_t owner, uint32_t user, const void *handle, uint32_t handle_bytes);

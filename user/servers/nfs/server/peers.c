@@ -1,10 +1,14 @@
 /* What the clients on different nodes settle among themselves: who appends to a file, and whose lock is left over. */
 #include <abi/cluster.h>
+#include <abi/hardware_clock.h>
+#include <base/time_units.h>
 #include <idl/cluster.h>
 #include <idl/net_mounts.h>
 #include <inttypes.h>
+#include <os/fence.h>
 #include <os/service.h>
 #include <os/startup.h>
+#include <os/syscall.h>
 #include <stdio.h>
 #include <unistd.h>
 
@@ -19,19 +23,23 @@
 
 /* ---- appends ---- */
 
-/* The name leaves the mount out, since two mounts can have the same file. */
-handle_t host_lock_end(uint64_t fsid, uint64_t fileid)
+static uint64_t hardware_clock_s(void)
 {
-    char name[64];
-    uint64_t fence;
-    handle_t lock;
-    snprintf(name, sizeof name, ".shoal/nfs/append/%" PRIx64 ".%" PRIx64, fsid, fileid);
+    return os_syscall(SYS_clock, CLOCK_ID_HARDWARE_S, 0, 0, 0, 0, 0).value;
+}
+
+/* The name leaves the mount out, since two mounts can have the same file. */
+void host_lock_end(uint64_t fsid, uint64_t fileid, struct end_lock *lock_out)
+{
+    snprintf(lock_out->name, sizeof lock_out->name, ".shoal/nfs/append/%" PRIx64 ".%" PRIx64, fsid, fileid);
     for (uint32_t tries = 1;; tries++) {
+        lock_out->asked_hardware_s = hardware_clock_s();
+        lock_out->asked_ns = host_now();
         const err_t err =
             cluster_lock(os_startup_handle(STARTUP_CLUSTER), DEADLINE_NEVER, CLUSTER_EXCLUSIVE | CLUSTER_FOR_CLIENTS,
-                         false, 0, 0, 0, name, "", 0, &fence, &lock);
+                         false, 0, 0, 0, lock_out->name, "", 0, &lock_out->fence, &lock_out->handle);
         if (!err)
-            return lock;
+            return;
         if (tries == WARN_AFTER_TRIES)
             host_warn(err == E_FULL ? "appends wait, because the cluster's table of locks is full"
                                     : "appends wait for the cluster's quorum");
@@ -39,9 +47,28 @@ handle_t host_lock_end(uint64_t fsid, uint64_t fileid)
     }
 }
 
-void host_unlock_end(handle_t lock)
+/* The lease is measured on the monotonic clock, which stops in a paused machine. The hardware clock runs on, and
+ * shows up to a second less than has passed. */
+bool host_end_is_sure(const struct end_lock *lock)
 {
-    os_handle_close(lock);
+    uint64_t until_ns;
+    if (os_fence_until(lock->handle, DEADLINE_NEVER, &until_ns) != E_OK || until_ns <= host_now())
+        return false;
+    return hardware_clock_s() - lock->asked_hardware_s < (until_ns - lock->asked_ns) / NS_PER_S;
+}
+
+bool host_unlock_end(const struct end_lock *lock)
+{
+    err_t err = E_OK;
+    while (!host_end_is_sure(lock)) {
+        err = cluster_unlock(os_startup_handle(STARTUP_CLUSTER), DEADLINE_NEVER, lock->fence, lock->name);
+        if (err != E_NOT_DELIVERED && err != E_UNKNOWN)
+            break;
+        err = E_OK;
+        usleep(RETRY_US);
+    }
+    os_handle_close(lock->handle);
+    return !err;
 }
 
 /* ---- locks that an earlier client has left ---- */
