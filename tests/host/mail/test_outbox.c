@@ -119,6 +119,18 @@ static void test_an_address_that_is_put_off_waits_alone(void)
     CHECK(next().count);
 }
 
+static void test_a_held_mail_is_never_given_up(void)
+{
+    begin();
+    add(ANN, "held", 1);
+    while (now_ms < 2 * OUTBOX_PATIENCE_MS) {
+        outbox_hold(&outbox, next(), now_ms);
+        CHECK(!next().count);
+        now_ms = outbox_next(&outbox, now_ms, &(struct outbox_mail){0});
+    }
+    CHECK(next().count == 1 && outbox_defer(&outbox, next(), now_ms));
+}
+
 int main(void)
 {
     RUN(test_malformed_records);
@@ -126,6 +138,7 @@ int main(void)
     RUN(test_a_flood_becomes_digests_and_delays_no_colleague);
     RUN(test_many_addresses_do_not_raise_the_rate);
     RUN(test_an_address_that_is_put_off_waits_alone);
+    RUN(test_a_held_mail_is_never_given_up);
     begin();
     return 0;
 }

@@ -46,6 +46,8 @@ def make_certificates(folder):
 class Relay:
     def __init__(self, folder, address="127.0.0.1"):
         self.folder, self.controller, self.mails, self.refusals = folder, None, [], dict(REFUSALS)
+        self.data_refusals: dict[str, str] = {}
+        self.refused: set[str] = set()
         self.address, self.stalls, self.stalled = address, False, 0
         with socket.create_server((address, 0)) as unused:
             self.port = unused.getsockname()[1]
@@ -71,6 +73,7 @@ class Relay:
 
     async def handle_RCPT(self, server, session, envelope, address, options):
         if refusal := self.refusals.get(address.split("@")[0]):
+            self.refused.add(address)
             return refusal
         envelope.rcpt_tos.append(address)
         return "250 OK"
@@ -79,6 +82,9 @@ class Relay:
         if self.stalls:
             self.stalled += 1
             await asyncio.Event().wait()
+        if refusal := self.data_refusals.get(envelope.rcpt_tos[0].split("@")[0]):
+            self.refused.add(envelope.rcpt_tos[0])
+            return refusal
         mail = email.message_from_bytes(envelope.content, policy=email.policy.SMTP.clone(raise_on_defect=True))
         self.mails.append((envelope, mail))
         return "250 Queued"

@@ -3,10 +3,11 @@ import os
 import re
 import shlex
 import ssl
+from pathlib import Path
 
 import pytest
 from access_clients import Visitor, ok
-from job_cluster import NODES, booted
+from job_cluster import NODES, Shell, booted
 from mail_relay import HOST, PASSWORD, USER, Relay, make_certificates, own_network
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="network namespaces need root")
@@ -170,6 +171,29 @@ def test_a_refused_address_blocks_no_other(sh, relay):
     del relay.refusals["full"]
     await_subjects(sh, relay, "full@site.test", ".* Began.*", ".* Ended.*")
     assert sh("access mail drop ann; access mail drop admin") == "Deleted 0 waiting mails.\nDeleted 2 waiting mails.\n"
+
+
+def test_mail_outlasts_a_rejected_sender_and_a_quota(sh: Shell, relay: Relay) -> None:
+    relay.refusals = {"early": "550 5.1.0 <shoal@site.test>: Sender address rejected: User unknown"}
+    relay.data_refusals = {"late": "554 5.2.0 SendAsDeniedException", "daily": "550 5.4.5 Daily user sending quota exceeded"}
+    relay.start()
+    configure(sh, relay)
+    submit(sh, "--mail-type=END --mail-user=early,late,daily")
+    sh.until(lambda: len(relay.refused) == 3, "the relay has rejected each mail")
+    relay.refusals, relay.data_refusals = {}, {}
+    configure(sh, relay)
+    for name in "early", "late", "daily":
+        await_subjects(sh, relay, f"{name}@site.test", ".* Ended.*")
+
+
+def test_an_account_with_a_domain_gets_mail_at_its_name(sh: Shell, relay: Relay, tmp_path: Path) -> None:
+    carol = Visitor(sh.cluster, tmp_path)
+    ok(sh.cluster.ssh(1, "access add-key carol@ad.test --role account", carol.public))
+    relay.start()
+    configure(sh, relay)
+    assert "has taken the mail for carol@ad.test:" in sh("access mail test carol@ad.test")
+    ok(carol("sbatch -QW -o /dev/null --mail-type=END --wrap true"))
+    await_subjects(sh, relay, "carol@ad.test", "Test mail from Shoal", ".* Ended.*")
 
 
 def test_a_flood_is_cut_and_combined_and_delays_no_colleague(sh, relay, ann):

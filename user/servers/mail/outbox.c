@@ -171,6 +171,12 @@ bool outbox_defer(struct outbox *o, struct outbox_mail mail, uint64_t now_ms)
     return true;
 }
 
+void outbox_hold(struct outbox *o, struct outbox_mail mail, uint64_t now_ms)
+{
+    mail.route->since_ms = now_ms;
+    (void)outbox_defer(o, mail, now_ms);
+}
+
 void outbox_settle(struct outbox *o, struct outbox_mail mail, uint64_t now_ms)
 {
     for (uint32_t i = 0; i < mail.count; i++)

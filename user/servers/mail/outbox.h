@@ -67,5 +67,7 @@ void outbox_retry_now(struct outbox *o);
 uint64_t outbox_next(const struct outbox *o, uint64_t now_ms, struct outbox_mail *mail_out);
 /* The relay has put it off. False: the address is given up, and the caller settles the mail. */
 bool outbox_defer(struct outbox *o, struct outbox_mail mail, uint64_t now_ms);
+/* It has failed for a cause other than its address. It waits in the same way, but its patience begins anew. */
+void outbox_hold(struct outbox *o, struct outbox_mail mail, uint64_t now_ms);
 /* The relay has taken it, or refused it permanently. Frees its entries. */
 void outbox_settle(struct outbox *o, struct outbox_mail mail, uint64_t now_ms);

@@ -103,9 +103,10 @@ bool relay_address(const struct relay *relay, handle_t cluster, uint32_t user, c
     char name[ACCOUNT_NAME_MAX + 1] = "root";
     if (!recipient[0] && user != OWNER_ADMIN && (!user_is_account(user) || os_account_name(cluster, user, name)))
         return false;
-    const bool has_domain = strchr(recipient, '@');
-    const int length = snprintf(address, RELAY_TEXT_BYTES, "%s%s%s", recipient[0] ? recipient : name,
-                                has_domain ? "" : "@", has_domain ? "" : relay->domain);
+    const char *chosen = recipient[0] ? recipient : name;
+    const bool has_domain = strchr(chosen, '@');
+    const int length =
+        snprintf(address, RELAY_TEXT_BYTES, "%s%s%s", chosen, has_domain ? "" : "@", has_domain ? "" : relay->domain);
     return length < (int)RELAY_TEXT_BYTES && sched_mail_address_is_valid(address, (size_t)length);
 }
 

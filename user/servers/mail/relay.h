@@ -30,7 +30,7 @@ void relay_free(struct relay *relay);
 err_t relay_store(struct control *c, const struct relay *relay);
 err_t relay_remove(struct control *c);
 
-/* NAME gets the relay's domain, and "" stands for the user's own name. False: the result would be no address. */
+/* "" stands for the user's own name. A name without @ gets the relay's domain. False: the result is no address. */
 bool relay_address(const struct relay *relay, handle_t cluster, uint32_t user, const char *recipient,
                    char address_out[RELAY_TEXT_BYTES]);
 

@@ -1,8 +1,9 @@
 /* The sender runs on the leader, and only while the cluster has a relay. It works in rounds: it reads the queue, sends
  * what is due over one connection, and waits for a change.
  *
- * A notice is deleted only after the relay has taken or refused its mail. So a sender that is lost in between causes a
- * duplicate, and so do two senders during a change of the leader. Nothing else needs them to exclude each other.
+ * A notice is deleted only after the relay has taken its mail or refused its recipient. So a sender that is lost in
+ * between causes a duplicate, and so do two senders during a change of the leader. Nothing else needs them to exclude
+ * each other.
  *
  * The sender is part of /bin/access, so that the image holds OpenSSL once. */
 #include "access.h"
@@ -154,6 +155,10 @@ static bool send_mail(struct smtp *smtp, struct outbox_mail mail)
     const enum smtp_result result = deliver(smtp, mail);
     if (result == SMTP_UNAVAILABLE)
         return false;
+    if (result == SMTP_HELD) {
+        outbox_hold(&outbox, mail, now_ms());
+        return true;
+    }
     if (result == SMTP_DEFERRED && outbox_defer(&outbox, mail, now_ms()))
         return true;
     if (result == SMTP_DEFERRED)

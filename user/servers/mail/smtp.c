@@ -181,15 +181,15 @@ static char *stuff(const char *message, size_t bytes)
     return data;
 }
 
-static enum smtp_result judge_failure(struct smtp *s, int code)
+static enum smtp_result judge_failure(struct smtp *s, enum smtp_stage stage, const char *to, int code)
 {
     if (code == CLOSING || code == AUTHENTICATION_REQUIRED || say_aside(s, "RSET\r\n", COMMAND_MS) != COMPLETED)
         smtp_quit(s);
     if (code == AUTHENTICATION_REQUIRED)
         return SMTP_UNAVAILABLE;
-    const bool is_policy =
-        code >= 500 && s->reply[3] && strncmp(s->reply + 4, "5.7.", 4) == 0; /* "relay access denied" */
-    return code >= 500 && !is_policy ? SMTP_REFUSED : SMTP_DEFERRED;
+    if (code == BROKEN || code == CLOSING)
+        return SMTP_HELD;
+    return failure_judge(&(struct smtp_failure){stage, s->reply, s->relay->from, to});
 }
 
 static enum smtp_result transfer(struct smtp *s, const char *to, const char *data)
@@ -200,12 +200,12 @@ static enum smtp_result transfer(struct smtp *s, const char *to, const char *dat
     }
     int code = command(s, "RCPT TO:<%s>", to);
     if (code / 100 != 2)
-        return judge_failure(s, code);
+        return judge_failure(s, SMTP_AT_RECIPIENT, to, code);
     code = command(s, "DATA");
     if (code != SEND_DATA)
-        return judge_failure(s, code);
+        return judge_failure(s, SMTP_AT_DATA, to, code);
     code = exchange(s, data, strlen(data), DATA_MS);
-    return code / 100 == 2 ? SMTP_SENT : judge_failure(s, code);
+    return code / 100 == 2 ? SMTP_SENT : judge_failure(s, SMTP_AT_DATA, to, code);
 }
 
 enum smtp_result smtp_send(struct smtp *s, const char *to, const char *message, size_t bytes)

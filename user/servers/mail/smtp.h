@@ -1,14 +1,13 @@
 /* An SMTP client (RFC 5321) for one relay, with STARTTLS (RFC 3207) and AUTH PLAIN or LOGIN (RFC 4954).
  *
  *   - It never falls back to a connection without TLS, and sends a password only over TLS.
- *   - A mail has one recipient. What goes wrong from RCPT on concerns that recipient, so that a mail which breaks the
- *     connection blocks no other. What goes wrong earlier concerns the relay.
- *   - A refusal by the relay's policy (5.7.x, or 530) is not final, since an admin may correct the settings. */
+ *   - A mail has one recipient. What goes wrong from RCPT on delays only that recipient, so that a mail which breaks
+ *     the connection blocks no other. What goes wrong earlier concerns the relay.
+ *   - failure.h decides which refusals are final. */
 #pragma once
 
+#include "failure.h"
 #include "stream.h"
-
-enum smtp_result { SMTP_SENT, SMTP_REFUSED, SMTP_DEFERRED, SMTP_UNAVAILABLE };
 
 struct smtp {
     const struct relay *relay;
