@@ -14,6 +14,7 @@ from clusters import booted
 from images import add_image, debian_image
 from limits import HANG_S
 from shoalcluster import paths
+from shoalcluster.client import Cluster
 
 PLAY = """
 - hosts: all
@@ -245,6 +246,14 @@ def test_files_follow_a_new_default_image(cluster, people, tmp_path):
     cluster.wait_until(lambda: "(removed)" not in shell(cluster, "image prune; image list"), "the image to go", HANG_S)
     shell(cluster, "image default --all one")
     assert ok(boss("cat /etc/version /tmp/late")).split() == ["one", "late"]
+
+
+def test_an_upload_to_a_missing_home_does_not_land_in_the_environment(cluster: Cluster, tmp_path: Path) -> None:
+    dora = Visitor(cluster, tmp_path)
+    ok(cluster.ssh(1, "access add-key dora --role account", dora.public))
+    shell(cluster, "rm -r /data/home/dora")
+    for attempt in dora("echo private >thesis"), sftp(dora, "put sent"), dora.copy("sent", ""):
+        assert attempt.returncode and b"Could not chdir to home directory /data/home/dora" in attempt.stderr
 
 
 def test_a_reset_repairs_an_environment(alice):

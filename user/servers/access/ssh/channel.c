@@ -46,6 +46,7 @@ static struct channel {
     struct spawned program;
     struct spawn_end end; /* once the program has ended */
     bool has_terminal, program_ended, client_closed;
+    const char *notice;           /* for the standard error of an SFTP client, until it is sent */
     int streams[STREAMS];         /* our ends of the program's descriptors 0 to 2; -1 when closed */
     int program_streams[STREAMS]; /* its ends, until it starts */
     struct input input;
@@ -186,6 +187,8 @@ static int on_exec(ssh_session session, ssh_channel ssh, const char *command, vo
     err_t err = E_OK;
     if (!c->has_terminal)
         err = open_pipes(c);
+    if (!err && server_home_notice())
+        dprintf(c->program_streams[c->has_terminal ? STDIN_FILENO : STDERR_FILENO], "%s", server_home_notice());
     for (uint32_t i = 0; i < STREAMS; i++)
         os_spawn_fd(&spawn, i, shoal_fd_handle(c->program_streams[i]));
     spawn.environment = variables_complete(&c->variables);
@@ -218,6 +221,7 @@ static int on_subsystem(ssh_session session, ssh_channel ssh, const char *name, 
     if (is_started(c) || strcmp(name, "sftp") != 0)
         return SSH_ERROR;
     c->sftp = sftp_start(ssh);
+    c->notice = server_home_notice();
     return c->sftp ? SSH_OK : SSH_ERROR;
 }
 
@@ -391,6 +395,10 @@ static bool step_program(struct channel *c)
 
 static bool step_sftp(struct channel *c)
 {
+    if (c->notice && ssh_channel_window_size(c->ssh) >= strlen(c->notice)) {
+        ssh_channel_write_stderr(c->ssh, c->notice, (uint32_t)strlen(c->notice));
+        c->notice = NULL;
+    }
     for (bool moved = false; !sftp_continue_copy(c->sftp); moved = true) {
         const int bytes = ssh_channel_poll(c->ssh, 0);
         if (bytes == 0)

@@ -7,6 +7,7 @@
 #include "touch.h"
 
 #include <abi/file.h>
+#include <abi/mounts.h>
 #include <abi/node.h>
 #include <abi/socket.h>
 #include <errno.h>
@@ -19,11 +20,13 @@
 #include <os/log.h>
 #include <os/startup.h>
 #include <os/syscall.h>
+#include <sched/container.h>
 #include <shoal/fd.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 enum { LOGIN_LIMIT_S = 30, REFUSALS_MAX = 10, ACCOUNT_CHECK_S = 2, GOODBYE_MS = 2000 };
@@ -39,6 +42,7 @@ static struct {
     char address[ADDRESS_TEXT_BYTES];
     struct identity who; /* set once a signature is verified */
     bool is_rescue, owes_banner;
+    char *home_notice; /* NULL: the session is in its home */
     unsigned refusals;
     handle_t notification;
 } client;
@@ -56,6 +60,11 @@ const struct identity *server_client(void)
 bool server_is_rescue(void)
 {
     return client.is_rescue;
+}
+
+const char *server_home_notice(void)
+{
+    return client.home_notice;
 }
 
 bool server_default_image(control_image_name name_out)
@@ -106,16 +115,29 @@ static void log_refusal(ssh_key key)
     ssh_clean_pubkey_hash(&hash);
 }
 
-/* Without its home the session stays in /tmp. */
-static void enter_home(const char *name)
+/* Moves to a directory where an account cannot write. That is "/" for sshd, but an account may write to the root of its
+ * default image. So "/" serves only a session that must not wait for /data, where the images are. */
+static bool leave_for_read_only_directory(bool avoids_data)
+{
+    return (!avoids_data && chdir(ACCOUNT_HOMES) == 0) || chdir("/") == 0;
+}
+
+/* False: the login cannot go on. */
+static bool enter_home(const char *name)
 {
     char home[ACCOUNT_HOME_BYTES];
     os_account_home(client.who.cluster, client.who.account, name, home);
     setenv("HOME", home, 1);
     setenv("USER", name, 1);
     setenv("LOGNAME", name, 1);
-    if (chdir(home) != 0)
-        os_log_error("ssh: %s: %s", home, strerror(errno));
+    if (chdir(home) == 0 && stat(".", &(struct stat){0}) == 0) /* only a lookup checks the permission to search */
+        return true;
+    const int error = errno;
+    const bool has_data_failed =
+        sched_path_is_under(home, MOUNT_DATA) && error != ENOENT && error != ENOTDIR && error != EACCES;
+    os_log_error("ssh: %s: %s", home, strerror(error));
+    return asprintf(&client.home_notice, "Could not chdir to home directory %s: %s\n", home, strerror(error)) >= 0 &&
+           leave_for_read_only_directory(client.is_rescue || has_data_failed);
 }
 
 static void refuse_for_share(ssh_session session, const struct identity *who)
@@ -153,8 +175,8 @@ static int on_public_key(ssh_session session, const char *user, ssh_key key, cha
             return SSH_AUTH_DENIED;
         client.who = who;
         client.is_rescue = login_is_rescue(user);
-        if (who.role == ROLE_ACCOUNT)
-            enter_home(who.name);
+        if (who.role == ROLE_ACCOUNT && !enter_home(who.name))
+            _exit(1);
         setenv("SHOAL_ROLE", role_name(who.role), 1);
         setenv(ACTOR_VARIABLE, actor_text(who.name, client.peer, (char[ACTOR_BYTES]){0}), 1);
         os_log("ssh: accepted the key of %s (%s) from %s", who.name, role_name(who.role), client.address);

@@ -16,6 +16,8 @@
 handle_t server_notification(void);
 const struct identity *server_client(void);
 bool server_is_rescue(void);
+/* The line that tells a session why it does not start in its home. NULL: it does start there. */
+const char *server_home_notice(void);
 /* False: the client has none, or its login name asks for Shoal's own shell. */
 bool server_default_image(control_image_name name_out);
 /* Whether `events` (POLL_*) hold for the descriptor now. If not, the main loop wakes when they do. */

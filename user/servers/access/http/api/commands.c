@@ -20,6 +20,9 @@
 
 enum { WORDS_MAX = 256, EXEC_WORDS = 5, CHECK_MS = 500, STREAMS = 2, STATUS_UNKNOWN = 255 };
 
+/* As over SSH, a command without its home reports that, and starts where an account cannot write. */
+#define ENTER_HOME "cd || cd " ACCOUNT_HOMES " 2>/dev/null || cd / || exit; "
+
 struct stream {
     const char *name;
     size_t held; /* the start of a character, which the next read completes */
@@ -40,7 +43,8 @@ static err_t start(struct command *c, const struct identity *who, const char *ad
     if (who->account)
         os_account_home(who->cluster, who->account, who->name, home + strlen("HOME="));
     char *arguments[EXEC_WORDS + WORDS_MAX + 8] = {
-        "/bin/env", home, actor, "sh", "-c", words[1] ? "cd; exec \"$@\"" : "cd; eval \"shift; $1\"", "sh"};
+        "/bin/env", home, actor, "sh", "-c", words[1] ? ENTER_HOME "exec \"$@\"" : ENTER_HOME "eval \"shift; $1\"",
+        "sh"};
     for (size_t i = 0; words[i]; i++)
         arguments[7 + i] = words[i];
     struct spawn spawn = {.arguments = arguments, .contained = true};
