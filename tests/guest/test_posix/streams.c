@@ -4,7 +4,9 @@
 #include <pthread.h>
 #include <sys/file.h>
 #include <sys/random.h>
+#include <sys/socket.h>
 #include <sys/uio.h>
+#include <sys/un.h>
 
 static void regular_files(void)
 {
@@ -53,6 +55,39 @@ static void named_pipes(void)
     FAILS(open("p", O_WRONLY | O_NONBLOCK), ENXIO);
     CHECK(pthread_create(&writer, NULL, write_to_fifo, "p") == 0 && holds("p", "through"));
     CHECK(pthread_join(writer, &written) == 0 && written);
+}
+
+static void a_pipe_belongs_to_its_file(void)
+{
+    struct stat named, opened;
+    char byte;
+    CHECK(mkfifo("p", 0600) == 0 && link("p", "second") == 0 && stat("p", &named) == 0);
+    const int old = open("p", O_RDWR | O_NONBLOCK), linked = open("second", O_WRONLY | O_CREAT | O_TRUNC, 0600);
+    CHECK(fstat(old, &opened) == 0 && opened.st_dev == named.st_dev && opened.st_ino == named.st_ino);
+    CHECK(write(linked, "x", 1) == 1 && unlink("p") == 0 && unlink("second") == 0 && mkfifo("p", 0600) == 0);
+    const int anew = open("p", O_RDWR | O_NONBLOCK);
+    FAILS(read(anew, &byte, 1), EAGAIN);
+    CHECK(read(old, &byte, 1) == 1 && byte == 'x');
+    CHECK(close(old) == 0 && close(linked) == 0 && close(anew) == 0);
+}
+
+static void named_sockets(void)
+{
+    const struct sockaddr_un name = {.sun_family = AF_UNIX, .sun_path = "s"};
+    const struct sockaddr *address = (const struct sockaddr *)&name;
+    const int listener = socket(AF_UNIX, SOCK_STREAM, 0), client = socket(AF_UNIX, SOCK_STREAM, 0);
+    const int late = socket(AF_UNIX, SOCK_STREAM, 0);
+    struct stat s;
+    char byte;
+    CHECK(bind(listener, address, sizeof name) == 0 && listen(listener, 1) == 0);
+    CHECK(stat("s", &s) == 0 && s.st_mode == (S_IFSOCK | 0755));
+    FAILS(bind(late, address, sizeof name), EADDRINUSE);
+    FAILS(open("s", O_RDWR), ENXIO);
+    const int served = connect(client, address, sizeof name) == 0 ? accept(listener, NULL, NULL) : -1;
+    CHECK(write(client, "x", 1) == 1 && read(served, &byte, 1) == 1 && byte == 'x');
+    CHECK(unlink("s") == 0 && mknod("s", S_IFSOCK | 0600, 0) == 0);
+    FAILS(connect(late, address, sizeof name), ECONNREFUSED);
+    CHECK(close(listener) == 0 && close(client) == 0 && close(served) == 0 && close(late) == 0);
 }
 
 static void devices(void)
@@ -123,6 +158,8 @@ static void a_write_sets_the_time_once(void)
 const struct test stream_tests[] = {{"regular_files", regular_files},
                                     {"pipes", pipes},
                                     {"named_pipes", named_pipes},
+                                    {"pipe_identity", a_pipe_belongs_to_its_file},
+                                    {"named_sockets", named_sockets},
                                     {"devices", devices},
                                     {"appends_of_threads", appends_of_threads},
                                     {"append_mode", append_mode_reads_from_the_start},

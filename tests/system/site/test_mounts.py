@@ -7,6 +7,7 @@ import movable
 import pytest
 from access_clients import Visitor, ok, run
 from images import SHELL, add_image, debian_image
+from job_cluster import Shell
 from nfs_site import HOST, SWITCH_PORT, cluster_with_server, needs_root
 
 pytestmark = needs_root
@@ -204,6 +205,15 @@ def test_a_task_moves_unless_it_has_a_file_open_there(sh, files):
     movable.start(sh, "reader", f"sh -c '{reading}; echo ready; {movable.waiting('reader')}; {reading}; echo $word'")
     movable.move_on(sh, "reader")
     assert movable.finish(sh, "reader") == "ready\nhello\n"
+
+
+def test_a_task_with_a_named_pipe_there_does_not_move(sh: Shell, files: Path) -> None:
+    os.mkfifo(files / "pipe")
+    (files / "pipe").chmod(0o666)
+    movable.start(sh, "piped", f"sh -c 'exec 3<>/net/open/pipe; echo ready; {movable.waiting('piped')}'")
+    target = sh.running("piped", 1)[0] % 3 + 1
+    assert "named pipe or a socket on NFS" in sh(f"job move piped {target}", status=1)
+    movable.finish(sh, "piped")
 
 
 def test_a_task_does_not_repeat_its_writes_there_after_a_loss(sh, files):

@@ -141,6 +141,11 @@ def test_locks_exclude_other_nodes(here):
     assert " 0 failed" in here("test_posix . open_file_locks lock_after_close renamed_directory long_paths")
 
 
+def test_named_pipes_and_sockets_are_local_to_a_node(here: Folder) -> None:
+    assert " 0 failed" in here("test_posix . named_pipes pipe_identity named_sockets")
+    assert here("mkfifo p; { on 2 sh -c 'echo there 1<>p'; echo here >p; head -n 1 <&3; } 3<>p") == "here\n"
+
+
 def test_a_write_that_fails_later_fails_the_program(here):
     script = "{ until on 2 rm f 2>/dev/null; do sleep 0.1; done </dev/null; echo lost; } | cat >f"
     assert "Stale" in here(script, status=1)

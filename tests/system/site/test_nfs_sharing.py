@@ -1,7 +1,11 @@
 """One export for several nodes and users: appends, renamed directories, a full disk, and the loss of a node or a mount."""
+import os
+from pathlib import Path
+
 import pytest
-from access_clients import Visitor, ok
+from access_clients import Api, Visitor, ok, run
 from clusters import booted
+from job_cluster import Shell
 from nfs_site import HOST, cluster_with_server, needs_root
 
 pytestmark = needs_root
@@ -58,6 +62,38 @@ def test_short_appends_from_three_nodes_all_stay(alice, files):
 def test_a_run_does_not_overwrite_the_results_that_were_moved_away(alice, files):
     ok(alice("cd /net/open; for i in 1 2 3; do mkdir run; sleep 0.1; on 2 sh -c \"echo $i >run/result\"; mv run run$i; done"))
     assert [(files / f"run{i}/result").read_text() for i in "123"] == ["1\n", "2\n", "3\n"]
+
+
+def test_the_server_decides_who_may_open_a_named_pipe(alice: Visitor, files: Path) -> None:
+    """The cluster knows neither the pipes' owner nor their group, which is alice's at the site."""
+    for name, mode in ("shared", 0o660), ("readable", 0o640):
+        os.mkfifo(files / name)
+        os.chown(files / name, 4242, 100)
+        (files / name).chmod(mode)
+    assert ok(alice("cd /net/open; echo through >shared & cat shared; wait")) == "through\n"
+    assert b"Permission denied" in alice("true <>/net/open/readable").stderr
+
+
+def test_a_login_without_its_home_says_so_and_leaves_nothing(sh: Shell, tmp_path: Path) -> None:
+    dora = Visitor(sh.cluster, tmp_path)
+    sh("echo dora:x:1004:100::/home/dora:/bin/sh | access import --passwd - --homes /net/open --apply")
+    ok(sh.cluster.ssh(1, "access add-key dora --role account", dora.public))
+    notice = b"Could not chdir to home directory /net/open/dora: No such file or directory"
+    login = dora("pwd; echo $HOME")
+    assert (ok(login).split(), login.stderr) == (["/data/home", "/net/open/dora"], notice + b"\n")
+    assert run(*dora.ssh[:-1], "-tt", dora.ssh[-1], "true").stdout.startswith(notice + b"\r\n")
+    assert ok(run(*dora.ssh[:-1], "-ldora+rescue", dora.ssh[-1], "touch left || pwd")) == "/\n"
+    (tmp_path / "thesis").write_text("private\n")
+    for target in "", "~/", "tmp/thesis":
+        upload = dora.copy(tmp_path / "thesis", target)
+        assert upload.returncode and notice in upload.stderr
+    api = Api(sh.cluster, token=sh("access add-token dora --role account").strip())
+    output = api("POST", "/v1/commands", {"command": ["pwd"]})
+    assert "/net/open/dora" in output and "/data/home" in output
+
+    sh("mkdir -m 700 /net/open/dora")
+    closed = dora("pwd")
+    assert ok(closed) == "/data/home\n" and b"/net/open/dora: Permission denied" in closed.stderr
 
 
 def test_a_full_export_fails_each_writer(sh, alice):

@@ -21,7 +21,9 @@ static bool events_are_wanted(void)
 static struct file_key key_of(uint32_t n)
 {
     const struct memfs_node *node = &memfs.nodes[n];
-    return node->is_proxy ? (struct file_key){SPACE_DATA, node->inode} : (struct file_key){SPACE_NAMES, node->content};
+    if (node->is_proxy && node->device == FILE_DEVICE_DATA)
+        return (struct file_key){SPACE_DATA, node->inode};
+    return (struct file_key){SPACE_NAMES, node->content};
 }
 
 static void set_name(struct file_name *name, struct file_key directory, const char *text)

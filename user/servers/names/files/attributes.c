@@ -63,7 +63,7 @@ struct file_attributes attributes_of_node(uint32_t n)
                                     .links = links_of(n, node),
                                     .user = node->user,
                                     .group = node->group,
-                                    .device = node->is_proxy ? FILE_DEVICE_DATA : FILE_DEVICE_MEMORY,
+                                    .device = node->is_proxy ? node->device : FILE_DEVICE_MEMORY,
                                     .inode = devices_inode(node),
                                     .bytes = node->bytes,
                                     .allocated_bytes =

@@ -40,6 +40,7 @@ struct open_file {
     union {          /* Each member belongs to the module of the file's kind. */
         char path[BUNDLE_NAME_MAX + 1];
         struct counter counter;
+        uint32_t granted; /* a proxy from special.granted_proxy: the flags with which it may be opened */
         struct {
             bool reads_ahead; /* a pipe end from pipe_ring.read_ahead */
             bool holds_input; /* its process may not have used all of its last read */

@@ -62,6 +62,7 @@ struct memfs_node {
     uint8_t view;   /* enum memfs_view */
     uint8_t origin; /* enum memfs_origin: how a file got its first contents */
     uint8_t seals;  /* enum file_seal */
+    uint8_t device; /* of a proxy: that of its name */
     uint64_t job;   /* whose view it is, or whose task has left it in /tmp; or 0 */
     struct quota quota;
     struct area *area;              /* or NULL. spill/spill.h has the rules for the next six */

@@ -12,7 +12,7 @@
  *    and of the Memory objects.
  * 5. Other modules read nodes and set their attributes directly, but they change names and contents only through
  *    functions. They keep these fields of their own in a node:
- *      - The name space has `traits`, `view`, `origin`, `job` and `is_proxy`.
+ *      - The name space has `traits`, `view`, `origin`, `job`, `is_proxy` and `device`.
  *      - The name space has the `tag` of an endpoint or a socket, and the pipes have that of a named pipe.
  *      - The change events have `has_label`, and the tasks have `users`.
  *      - Spilling has the fields from `area` to `page_cache`. */

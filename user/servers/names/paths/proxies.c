@@ -1,5 +1,5 @@
-/* special.msg. A named pipe or a socket in /data has a *proxy* on each node that uses it: a node without a name, which
- * has the file's inode number and the attributes that its server gave last.
+/* special.msg. A named pipe or a socket in /data or in an NFS mount has a *proxy* on each node that uses it: a node
+ * without a name, which has the file's inode number and the attributes that its server gave last.
  *
  * A proxy lasts while it is open or has a socket. Any node may remove a socket's name, and nobody reports that a socket
  * has closed. So closed sockets are collected whenever the number of bound ones has doubled. */
@@ -8,7 +8,9 @@
 #include "pipes/pipes.h"
 #include "private.h"
 
+#include <abi/net_mounts.h>
 #include <abi/saved.h>
+#include <base/try.h>
 #include <idl/socket.h>
 #include <os/capture.h>
 #include <os/ration.h>
@@ -19,8 +21,10 @@
 #define SOCKETS_MIN 16u
 #define COLLECT_MS  200u
 
+_Static_assert(FILE_DEVICE_NET_FIRST + NET_MOUNTS_MAX <= UINT8_MAX, "a node can hold each device");
+
 static struct hash_link *buckets[BUCKETS];
-static struct hash_table proxies = {buckets, BUCKETS, 0}; /* by inode, through the unused link of their names */
+static struct hash_table proxies = {buckets, BUCKETS, 0}; /* by identity, through the unused link of their names */
 static uint32_t sockets, sockets_kept;
 
 static struct memfs_node *next_proxy(const struct memfs_node *node)
@@ -79,10 +83,20 @@ static void bind(struct memfs_node *node, handle_t reference)
     sockets++;
 }
 
-/* The caller releases it. NULL: there is no space. */
-static struct memfs_node *hold_proxy(const struct file_attributes *a)
+static struct memfs_node *find_proxy(const struct file_attributes *a, uint64_t identity)
 {
-    struct memfs_node *node = HASH_ITEM(hash_find(&proxies, a->inode), struct memfs_node, by_name);
+    for (struct hash_link *link = hash_find(&proxies, identity); link; link = hash_find_next(link)) {
+        struct memfs_node *node = HASH_ITEM(link, struct memfs_node, by_name);
+        if (node->device == a->device && node->inode == a->inode && node->kind == a->kind)
+            return node;
+    }
+    return NULL;
+}
+
+/* The caller releases it. NULL: there is no space. */
+static struct memfs_node *hold_proxy(const struct file_attributes *a, uint64_t identity)
+{
+    struct memfs_node *node = find_proxy(a, identity);
     uint32_t n;
     if (node) {
         memfs_hold(&memfs, node->content);
@@ -94,7 +108,8 @@ static struct memfs_node *hold_proxy(const struct file_attributes *a)
     node->kind = (uint8_t)a->kind;
     node->is_proxy = true;
     node->inode = a->inode;
-    hash_insert(&proxies, &node->by_name, a->inode);
+    node->device = (uint8_t)a->device;
+    hash_insert(&proxies, &node->by_name, identity);
     return node;
 }
 
@@ -104,17 +119,23 @@ void proxies_freed(const struct memfs_node *node)
         hash_remove(&proxies, &memfs.nodes[node->content].by_name);
 }
 
-static err_t serve_proxy(struct request *r, const struct special_proxy_in *in, struct special_proxy_out *out)
+static err_t read_attributes(const struct request *r, const void *from, uint32_t bytes, struct file_attributes *a_out)
 {
-    struct file_attributes a;
     if (r->badge)
         return E_NO_RIGHT;
-    if (in->attributes_length != sizeof a)
+    if (bytes != sizeof *a_out)
         return E_BAD_MESSAGE;
-    memcpy(&a, in->attributes, sizeof a);
-    if ((a.kind != FILE_PIPE && a.kind != FILE_SOCKET) || (in->endpoint && !is_reference(in->endpoint)))
+    memcpy(a_out, from, sizeof *a_out);
+    return a_out->kind == FILE_PIPE || a_out->kind == FILE_SOCKET ? E_OK : E_INVALID;
+}
+
+static err_t give_proxy(struct request *r, const struct special_granted_proxy_in *in, struct file_attributes a,
+                        handle_t *proxy_out)
+{
+    struct open_file *file;
+    if (in->endpoint && !is_reference(in->endpoint))
         return E_INVALID;
-    struct memfs_node *node = hold_proxy(&a);
+    struct memfs_node *node = hold_proxy(&a, in->identity);
     if (!node)
         return E_FULL;
     node->mode = (uint16_t)a.mode;
@@ -127,10 +148,43 @@ static err_t serve_proxy(struct request *r, const struct special_proxy_in *in, s
         bind(node, request_take(r, in->endpoint));
     ration_serves(r);
     names.user = in->user;
-    out->proxy_give = true;
-    const err_t err = open_make(OPEN_MEMORY, node->content, OPEN_NAME_ONLY, &out->proxy, NULL);
+    const err_t err = open_make(OPEN_MEMORY, node->content, OPEN_NAME_ONLY, proxy_out, &file);
+    if (!err)
+        file->granted = in->granted;
     memfs_release(&memfs, node->content);
     return err;
+}
+
+static err_t serve_proxy(struct request *r, const struct special_proxy_in *in, struct special_proxy_out *out)
+{
+    struct file_attributes a;
+    TRY(read_attributes(r, in->attributes, in->attributes_length, &a));
+    const struct special_granted_proxy_in wanted = {.user = in->user, .identity = a.inode, .endpoint = in->endpoint};
+    a.device = FILE_DEVICE_DATA;
+    out->proxy_give = true;
+    return give_proxy(r, &wanted, a, &out->proxy);
+}
+
+static err_t serve_granted_proxy(struct request *r, const struct special_granted_proxy_in *in,
+                                 struct special_granted_proxy_out *out)
+{
+    struct file_attributes a;
+    TRY(read_attributes(r, in->attributes, in->attributes_length, &a));
+    if (!file_device_is_net(a.device))
+        return E_INVALID;
+    out->proxy_give = true;
+    return give_proxy(r, in, a, &out->proxy);
+}
+
+/* The mode of a file in a mount decides nothing, since the NFS server may know other ids, groups and ACLs. */
+static bool may_open(const struct open_file *file, const struct vfs_node *node, uint32_t flags)
+{
+    if (!file_device_is_net(memfs.nodes[file->index].device))
+        return vfs_may_open(file->user, node, flags);
+    uint32_t needed = flags & (OPEN_READ | OPEN_WRITE);
+    if (node->kind == FILE_SOCKET)
+        needed = OPEN_WRITE;
+    return (file->granted & needed) == needed;
 }
 
 /* A waiting caller gets the answer of names.open, which has the same fields. */
@@ -144,7 +198,7 @@ static err_t serve_open(struct request *r, const struct special_open_in *in, str
     const struct vfs_node node = nodes_describe(&name_space, file->index);
     if (node.kind != FILE_PIPE && node.kind != FILE_SOCKET)
         return E_INVALID;
-    if (!vfs_may_open(file->user, &node, flags))
+    if (!may_open(file, &node, flags))
         return E_ACCESS;
     names.user = file->user;
     err_t err;
@@ -156,7 +210,8 @@ static err_t serve_open(struct request *r, const struct special_open_in *in, str
     return err;
 }
 
-const struct special_server special_handlers = {.open = serve_open, .proxy = serve_proxy};
+const struct special_server special_handlers = {
+    .open = serve_open, .proxy = serve_proxy, .granted_proxy = serve_granted_proxy};
 
 /* ---- for the mover ---- */
 
@@ -183,6 +238,8 @@ err_t proxies_save(const struct open_file *file, uint64_t socket, struct capture
     const struct memfs_node *node = file ? proxy_of_file(file) : proxy_of_socket(socket);
     if (!node)
         return E_NOT_FOUND;
+    if (file_device_is_net(node->device))
+        return CAPTURE_REFUSE(out, "uses a named pipe or a socket on NFS, which cannot be saved");
     saved = attributes_of_node(node->content);
     CAPTURE_RECORD(out, &saved);
     return E_OK;

@@ -105,15 +105,17 @@ static sattr3 with_mode(uint32_t mode)
     return (sattr3){.mode = {TRUE, {mode}}};
 }
 
-err_t changes_make(struct name name, const struct identity *who, uint32_t kind, uint32_t mode, const char *target)
+err_t changes_make(struct name name, const struct identity *who, uint32_t kind, uint32_t mode, const char *target,
+                   struct node **node_out)
 {
     const sattr3 values = with_mode(mode);
     if (kind == FILE_DIRECTORY)
-        return call_to_make(name, who, &nfs_MKDIR, &(MKDIR3args){place_of(name), values}, NULL);
+        return call_to_make(name, who, &nfs_MKDIR, &(MKDIR3args){place_of(name), values}, node_out);
     if (kind == FILE_SYMLINK)
-        return call_to_make(name, who, &nfs_SYMLINK, &(SYMLINK3args){place_of(name), {values, (char *)target}}, NULL);
+        return call_to_make(name, who, &nfs_SYMLINK, &(SYMLINK3args){place_of(name), {values, (char *)target}},
+                            node_out);
     MKNOD3args arguments = {place_of(name), {kind == FILE_PIPE ? NF3FIFO : NF3SOCK, {.pipe_attributes = values}}};
-    return call_to_make(name, who, &nfs_MKNOD, &arguments, NULL);
+    return call_to_make(name, who, &nfs_MKNOD, &arguments, node_out);
 }
 
 /* The server keeps the verifier in the file's times, and so recognises a repeated call even after a restart. */

@@ -31,7 +31,9 @@ struct name {
 };
 
 /* `kind` is an enum file_kind. Each fails with E_EXISTS if the name does. */
-err_t changes_make(struct name name, const struct identity *who, uint32_t kind, uint32_t mode, const char *target);
+/* `node_out` may be NULL. Otherwise the caller releases the node. */
+err_t changes_make(struct name name, const struct identity *who, uint32_t kind, uint32_t mode, const char *target,
+                   struct node **node_out);
 err_t changes_create(struct name name, const struct identity *who, uint32_t mode, bool is_exclusive,
                      struct node **node_out);
 err_t changes_link(struct node *node, struct name name, const struct identity *who);

@@ -43,16 +43,21 @@ static uint32_t access_for(const struct node *node, uint32_t wanted)
            (wanted & MAY_SEARCH ? to_search : 0);
 }
 
+static bool is_local(const struct node *node)
+{
+    return node->attributes.type == NF3FIFO || node->attributes.type == NF3SOCK;
+}
+
 /* ---- opening ---- */
 
 /* Close-to-open consistency: the attributes come from the server, and they decide whether the cache is still valid. */
 static err_t open_existing(struct walk *w, struct node *node, uint32_t flags)
 {
     const bool writes = flags & (OPEN_WRITE | OPEN_APPEND | OPEN_TRUNCATE);
-    if (flags & OPEN_NAME_ONLY)
+    if (flags & OPEN_NAME_ONLY || is_local(node))
         return E_OK;
     if (node->attributes.type != NF3REG && !node_is_directory(node))
-        return node->attributes.type == NF3FIFO ? E_NOT_SUPPORTED : E_NO_DEVICE;
+        return E_NO_DEVICE;
     if (writes)
         TRY(check_writable(w));
     node->is_expired |= w->looked_up != node;
@@ -132,7 +137,7 @@ static err_t try_describe(struct walk *w, const struct vfs_path *path, struct fi
     struct node *node;
     TRY(try_find(w, path, &node));
     if (wanted && node->attributes.type != NF3LNK) {
-        TRY(wanted & MAY_WRITE ? check_writable(w) : E_OK);
+        TRY(wanted & MAY_WRITE && !is_local(node) ? check_writable(w) : E_OK);
         TRY(node_permits(node, w->client.who, access_for(node, wanted)));
     }
     return file_describe(node, &w->client, attributes_out);
@@ -163,18 +168,22 @@ err_t paths_advance(struct walk *w, const struct vfs_path *path, uint64_t top, s
 
 /* ---- changing ---- */
 
-static err_t try_make(struct walk *w, const struct vfs_path *path, uint32_t kind, uint32_t mode, const char *target)
+static err_t try_make(struct walk *w, const struct vfs_path *path, uint32_t kind, uint32_t mode, const char *target,
+                      struct node **node_out)
 {
     const struct vfs v = walk_vfs(w);
     struct vfs_place p;
     TRY(vfs_create(&v, path, kind, mode, &p));
     TRY(check_writable(w));
-    return changes_make(name_at(&p), w->client.who, kind, p.node.mode, target);
+    return changes_make(name_at(&p), w->client.who, kind, p.node.mode, target, node_out);
 }
 
-err_t paths_make(struct walk *w, const struct vfs_path *path, uint32_t kind, uint32_t mode, const char *target)
+err_t paths_make(struct walk *w, const struct vfs_path *path, uint32_t kind, uint32_t mode, const char *target){
+    RETURN_AFTER_RETRIES(w, GUESS_MISSING, try_make(w, path, kind, mode, target, NULL))}
+
+err_t paths_make_socket(struct walk *w, const struct vfs_path *path, uint32_t mode, struct node **node_out)
 {
-    RETURN_AFTER_RETRIES(w, GUESS_MISSING, try_make(w, path, kind, mode, target))
+    RETURN_AFTER_RETRIES(w, GUESS_MISSING, try_make(w, path, FILE_SOCKET, mode, NULL, node_out))
 }
 
 static err_t try_remove(struct walk *w, const struct vfs_path *path, bool is_directory)

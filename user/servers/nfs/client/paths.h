@@ -34,7 +34,8 @@ static inline struct node *node_of_id(uint64_t id)
 
 void paths_end(struct walk *w);
 
-/* Nodes that these return last until paths_end. */
+/* Nodes that these return last until paths_end. The first one only finds a named pipe or a socket, without a check of
+ * its permissions, because such a file is opened on the node. */
 err_t paths_open(struct walk *w, const struct vfs_path *path, uint32_t flags, uint32_t mode, struct node **node_out);
 err_t paths_reopen(struct walk *w, struct node *node, uint32_t flags);
 err_t paths_find(struct walk *w, const struct vfs_path *path, struct node **node_out);
@@ -44,6 +45,8 @@ err_t paths_read_link(struct walk *w, const struct vfs_path *path, char target_o
 err_t paths_advance(struct walk *w, const struct vfs_path *path, uint64_t top, struct vfs_stop *stop);
 
 err_t paths_make(struct walk *w, const struct vfs_path *path, uint32_t kind, uint32_t mode, const char *target);
+/* The caller releases the node. */
+err_t paths_make_socket(struct walk *w, const struct vfs_path *path, uint32_t mode, struct node **node_out);
 err_t paths_remove(struct walk *w, const struct vfs_path *path, bool is_directory);
 err_t paths_rename(struct walk *w, const struct vfs_path *from, const struct vfs_path *to, uint32_t flags);
 err_t paths_link(struct walk *w, const struct vfs_path *from, const struct vfs_path *to);

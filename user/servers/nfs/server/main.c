@@ -219,8 +219,9 @@ static void on_closed(struct server *server, uint64_t badge)
 static void worker_thread(void *worker)
 {
     static const struct service inner[] = {
-        FILE_SERVED_BY(&file_handlers), NAMES_SERVED_BY(&path_handlers), DIRECTORY_SERVED_BY(&directory_handlers),
-        DIRECT_READ_SERVED_BY(&direct_read_handlers), NET_MOUNTS_SERVED_BY(&mount_handlers)};
+        FILE_SERVED_BY(&file_handlers),           NAMES_SERVED_BY(&path_handlers),
+        DIRECTORY_SERVED_BY(&directory_handlers), DIRECT_READ_SERVED_BY(&direct_read_handlers),
+        NET_MOUNTS_SERVED_BY(&mount_handlers),    SPECIAL_SERVED_BY(&special_handlers)};
     struct service outer[sizeof inner / sizeof *inner];
     struct server server = {.endpoint = server_endpoint, .services = outer, .closed = on_closed, .context = worker};
     ((struct worker *)worker)->caller.is_waiting = is_waiting;

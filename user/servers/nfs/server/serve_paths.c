@@ -75,6 +75,10 @@ static err_t on_open(struct request *r, const struct directory_open_at_in *in, s
     TRY(paths_open(walk_of(r), &path, without_bind(r, in->flags), in->mode, &node));
     *out = (struct directory_open_at_out){
         .file_give = true, .kind = kind_of_type(node->attributes.type), .bytes = node->bytes};
+    if (out->kind == FILE_PIPE && !(in->flags & OPEN_NAME_ONLY))
+        return E_NODE_BOUND; /* the caller itself must wait for the other end */
+    if (out->kind == FILE_SOCKET && !(in->flags & OPEN_NAME_ONLY))
+        return special_open_socket(walk_of(r), node, &out->file);
     return give_opened(r, node, in->flags, &out->file);
 }
 
@@ -115,14 +119,13 @@ static err_t on_attributes(struct request *r, const struct directory_attributes_
     return paths_describe(walk_of(r), &path, attributes);
 }
 
-/* No server could connect to the socket by its name. */
 static err_t on_make(struct request *r, const struct directory_make_at_in *in, struct directory_make_at_out *out)
 {
     struct vfs_path path;
     TRY(vfs_check_make(in));
     TRY(path_of(r, in->directory, in->path, false, &path));
-    if (in->endpoint)
-        return E_NOT_SUPPORTED;
+    if (in->kind == FILE_SOCKET && in->endpoint)
+        return special_bind(walk_of(r), &path, in->mode, in->endpoint);
     return paths_make(walk_of(r), &path, in->kind, in->mode, in->target);
 }
 
@@ -202,6 +205,20 @@ static err_t on_space(struct request *r, const struct names_space_in *in, struct
     *out = (struct names_space_out){ok->tbytes, ok->abytes, ok->tfiles, ok->afiles, w->is_read_only};
     return E_OK;
 }
+
+static err_t on_find(struct request *r, const struct special_find_at_in *in, struct special_find_at_out *out)
+{
+    struct vfs_path path;
+    struct node *node;
+    TRY(path_of(r, in->directory, in->path, in->follow, &path));
+    TRY(paths_find(walk_of(r), &path, &node));
+    if (node->attributes.type != NF3FIFO)
+        return E_NODE_BOUND;
+    out->proxy_give = true;
+    return special_proxy_of(walk_of(r), node, &out->proxy);
+}
+
+const struct special_server special_handlers = {.find_at = on_find};
 
 const struct directory_server directory_handlers = {.open_at = on_open,
                                                     .reopen = on_reopen,

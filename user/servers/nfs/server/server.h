@@ -4,6 +4,7 @@
 #include <idl/direct_read.h>
 #include <idl/file.h>
 #include <idl/net_mounts.h>
+#include <idl/special.h>
 #include <mounts/record.h>
 #include <os/syscall.h>
 #include <vfs/serve.h>
@@ -45,6 +46,15 @@ err_t serve_release_lock(struct request *r, const struct net_mounts_release_lock
 /* serve_paths.c, serve_files.c */
 extern const struct names_server path_handlers;
 extern const struct file_server file_handlers;
+extern const struct special_server special_handlers;
+
+/* special.c. All block. */
+/* A handle to the proxy of a named pipe or a socket, with the access that the server grants to the walk's user. */
+err_t special_proxy_of(const struct walk *w, struct node *node, handle_t *proxy_out);
+/* E_NO_DEVICE: no socket of this node is bound to it. */
+err_t special_open_socket(const struct walk *w, struct node *node, handle_t *socket_out);
+/* Makes the name of a socket. */
+err_t special_bind(struct walk *w, const struct vfs_path *path, uint32_t mode, handle_t socket);
 
 /* pages.c */
 extern const struct direct_read_server direct_read_handlers;
