@@ -169,6 +169,11 @@ bench-size: setup-test setup-bench build $(SIZE_FILES)
 	@PYTHONPATH=tools:tests/system/support $(PYTHON) -m shoalbench.size $(SIZE_ARGS)
 system-needs: $(SIZE_FILES)
 
+BENCH_TARGETS += bench-fences
+.PHONY: bench-fences
+bench-fences: setup-bench build $(SIZE_FILES) $(BUILD)/release-0.7.stamp
+	@PYTHONPATH=tools $(PYTHON) -m shoalbench.fences
+
 BENCH_TARGETS += bench-archives
 .PHONY: bench-archives
 bench-archives: setup-bench build $(SIZE_FILES) $(BUILD)/release-0.5.stamp
