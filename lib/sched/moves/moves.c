@@ -344,6 +344,8 @@ static enum move_wish wish_for(const struct sched *s, const struct sched_task *t
         return move->wish;
     if (!task_must_leave(s, task))
         return WISH_NONE;
+    if (task->move->target && move->wish == WISH_MOVE) /* it is evicted, and waits for this node in its checkpoint */
+        return WISH_MOVE;
     moves_demand(s, task, &demand);
     return !job_is_service(task->job) || sched_fits_somewhere(s->nodes, &demand) ? WISH_DRAIN : WISH_NONE;
 }

@@ -198,6 +198,23 @@ static void test_eviction_stops_only_what_cannot_move(void)
     CHECK(tasks_on(2, each) == 1 && tasks_on(2, pinned) == 1);
 }
 
+static void test_eviction_has_a_pinned_movable_task_save_itself(void)
+{
+    world_with_history();
+    const uint64_t pinned = submit("restart=always;node=n2;movable=true");
+    step(0, WORKS);
+    const struct sched_task *task = sched_find(s, pinned)->tasks;
+    world.drained[2] = true;
+    plan();
+    CHECK(!(task->row.flags & TASK_LEAVING));
+    sched_evict(s, 2);
+    plan();
+    CHECK(task->row.flags & TASK_LEAVING && !task->row.stop);
+    world.drained[2] = false;
+    plan();
+    CHECK(!(task->row.flags & TASK_LEAVING));
+}
+
 static void test_an_array_does_not_hold_up_a_move_or_an_update(void)
 {
     world_with_history();
@@ -223,6 +240,7 @@ int main(void)
     RUN(test_going_back_ends_although_the_old_version_fails);
     RUN(test_a_drain_ends_although_tasks_cannot_share_a_node);
     RUN(test_eviction_stops_only_what_cannot_move);
+    RUN(test_eviction_has_a_pinned_movable_task_save_itself);
     RUN(test_an_array_does_not_hold_up_a_move_or_an_update);
     return 0;
 }
