@@ -116,7 +116,7 @@ void host_send(struct fs *fs, struct envelope *envelope)
     is_lost |= link.is_cut && link.is_quiet;
     if (is_lost || link.is_cut || !reaches(from, to) || below(100) < world.loss_percent) {
         envelope_free(envelope);
-        if (!is_lost && below(20))
+        if (!is_lost && (link.is_cut || below(20)))
             rpc_peer_failed(fs, number_of(to));
         return;
     }

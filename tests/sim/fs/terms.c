@@ -182,14 +182,32 @@ static void write_task(struct fs *fs)
 static void late_permit_loses_no_write(void)
 {
     begin_case(1);
-    answer_delay = PATIENCE / 2;
+    answer_delay = PATIENCE - SECOND;
     host_spawn(on(2), write_task);
     pause_for(SECOND);
     cut_link(1, 3, true);
     sync_on(3, 0, "other");
+    EXPECT(!openers[2].position);
     while (!openers[2].position)
         pause_for(SECOND);
     end_case("later");
+}
+
+static void busy_task(struct fs *fs)
+{
+    mutex_lock(&openers[2].file->mutex);
+    pause_for(PATIENCE * 3 / 4);
+    mutex_unlock(&openers[2].file->mutex);
+}
+
+/* Another call holds the file, as one does that waits for a quota's count. */
+static void busy_writer_is_awaited(void)
+{
+    begin_case(1);
+    write_on(2, 0, "older");
+    host_spawn(on(2), busy_task);
+    sync_on(3, 0, "new");
+    end_case("newer");
 }
 
 /* Node 2's permit is for a range that nobody else wants. */
@@ -335,7 +353,9 @@ static void slow_writer_of_earlier_release_is_awaited(void)
     strips_terms = true;
     write_on(2, 0, "older");
     stalled_until = host_now() + PATIENCE * 3 / 4;
+    world.nodes[2].lacks_raft = true; /* that release answers no probe */
     const err_t err = opener_write(&openers[3], 0, text("new"), NO_ORIGIN);
+    world.nodes[2].lacks_raft = false;
     EXPECT(err == E_IO || (!err && !openers[2].file->commit_at));
     EXPECT(term_now() == FIRST_TERM);
     strips_terms = false;
@@ -379,6 +399,7 @@ void scenario_terms(void)
         paused_writer_is_fenced(1 + (uint32_t)below(3), calls[i]);
     write_learns_of_loss_that_it_causes();
     late_permit_loses_no_write();
+    busy_writer_is_awaited();
     writer_of_other_bytes_is_spared();
     term_spares_other_writers();
     long_pause_is_not_forgotten(false);

@@ -329,13 +329,15 @@ static void writer_is_lost(void)
     end_case(text("newer"));
 }
 
-/* Node 2 answers no recall while its commit waits for the stores. */
+/* Node 2 answers no recall while its commit waits for the stores. In a long stall, it cannot reach Raft either. */
 static void writer_is_slow(uint64_t stall)
 {
     begin_case();
     write_on(2, 0, "older");
     stalled_until = host_now() + stall;
+    world.nodes[2].lacks_raft = stall > RECALL_PATIENCE;
     write_on(3, 0, "newer");
+    world.nodes[2].lacks_raft = false;
     const err_t err = opener_sync(&openers[2]);
     EXPECT(!err || (err == E_IO && stall > RECALL_PATIENCE));
     end_case(text("newer"));
@@ -354,7 +356,9 @@ static void call_needs_slow_writer(err_t (*call)(struct opener *o))
     begin_case();
     write_on(2, 0, "older");
     stalled_until = host_now() + 3 * PATIENCE;
+    world.nodes[2].lacks_raft = true;
     OK(call(&openers[3]));
+    world.nodes[2].lacks_raft = false;
     OK(read_file(on(1), "file", &seen));
     while (host_now() < stalled_until)
         pause_for(SECOND);

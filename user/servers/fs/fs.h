@@ -117,7 +117,9 @@ struct fs {
         struct combiner *combiners;
         size_t offered_bytes; /* the memory of the offers that they hold */
         struct arbiter_name as_arbiter;
-        uint32_t recalls; /* of the permits for any file */
+        uint32_t recalls;    /* of the permits for any file */
+        struct queue probes; /* see files/order/permits.h */
+        bool is_answering_probes;
         struct permit_table *permit_tables[PERMIT_BUCKETS], *tables_without_task;
         uint64_t tidy_at; /* those tables, or later. DEADLINE_NEVER: a task is doing it */
         struct {

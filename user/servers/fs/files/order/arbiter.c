@@ -6,8 +6,9 @@
 #define RANGES_MAX     256u /* of one server in one file; the last one then grows, and causes a recall */
 #define READER_SILENCE (PERMIT_TIME + SECOND) /* after which a reader has usually stopped using its permit */
 #define LEAST_PATIENCE SECOND                 /* for any answer, since a new term costs more than a short wait */
-#define RESTART_TIME   (PATIENCE + SILENCE)   /* after which no write under an unlisted permit is worth a recall */
-#define IDLE_TIME      (3 * PATIENCE)         /* after which a server that has not closed the file is recalled */
+#define PROBE_TIME     (3 * SECOND)
+#define RESTART_TIME   (PATIENCE + SILENCE) /* after which no write under an unlisted permit is worth a recall */
+#define IDLE_TIME      (3 * PATIENCE)       /* after which a server that has not closed the file is recalled */
 
 struct permit_holder {
     uint32_t node;
@@ -207,8 +208,22 @@ static bool recall_around(struct fs *fs, uint64_t id, uint32_t node, uint64_t de
     }
 }
 
-/* Blocks. Rule 6. A server that does not answer stays in the table. E_BUSY: it is still committing, and no term would
- * stop it. */
+/* Blocks. E_BUSY: the server has not committed by the deadline, but it works. */
+static err_t await_commit(struct fs *fs, uint64_t id, struct call *recall, uint64_t deadline)
+{
+    const struct rpc_header header = {.op = RPC_RECALL_PERMITS, .epoch = RECALL_PROBE, .object = id};
+    struct call probe;
+    if (rpc_wait(recall, deadline - PROBE_TIME) != E_TIMED_OUT)
+        return recall->err;
+    rpc_start(fs, &probe, recall->answered, recall->node, header, NULL);
+    const uint64_t probed_until = larger(deadline, host_now() + LEAST_PATIENCE);
+    const bool is_busy = rpc_wait(recall, probed_until) == E_TIMED_OUT && probe.err == E_OK;
+    rpc_end(fs, &probe);
+    return is_busy ? E_BUSY : recall->err;
+}
+
+/* Blocks. Rule 6. A server that does not answer stays in the table. E_BUSY: it is still committing, and either works or
+ * is of a release that no term would stop. */
 static err_t end_holder(struct fs *fs, struct permit_table *table, struct call *recall, bool is_needed,
                         uint64_t began_at)
 {
@@ -216,19 +231,23 @@ static err_t end_holder(struct fs *fs, struct permit_table *table, struct call *
     if (!before) /* it has closed the file */
         return E_OK;
     const bool has_writes = is_needed && !only_reads(before), knows_terms = before->knows_terms;
+    const uint64_t given_up_at = before->heard_at + (has_writes ? SILENCE : READER_SILENCE);
     if (!only_reads(before))
         table->shared_until = host_now() + IDLE_TIME;
-    const uint64_t given_up_at = before->heard_at + (has_writes ? SILENCE : READER_SILENCE);
-    const uint64_t deadline = has_writes ? began_at + RECALL_PATIENCE : larger(given_up_at, began_at + LEAST_PATIENCE);
-    err_t err = rpc_wait(recall, deadline);
-    if (err && err != E_TIMED_OUT && recall_around(fs, table->id, recall->node, given_up_at))
+    err_t err;
+    if (has_writes)
+        err = await_commit(fs, table->id, recall, began_at + RECALL_PATIENCE);
+    else
+        err = rpc_wait(recall, larger(given_up_at, began_at + LEAST_PATIENCE));
+    const bool may_go_around = err != E_BUSY && (has_writes || err != E_TIMED_OUT);
+    if (err && may_go_around && recall_around(fs, table->id, recall->node, given_up_at))
         err = E_OK;
     const bool is_unstoppable =
         err == E_TIMED_OUT && has_writes && !knows_terms && !fs_has_level(fs, LEVEL_WRITE_TERMS);
     struct permit_holder *holder = find_holder(table, recall->node);
     if (!holder)
         return E_OK;
-    if (is_unstoppable)
+    if (err == E_BUSY || is_unstoppable)
         return E_BUSY;
     if (err)
         holder->is_silent = true;

@@ -1,5 +1,6 @@
 /* Asks for permits, and serves their recalls. permits.h has the rules. */
 #include "files/file.h"
+#include "quorum/lease.h"
 
 #define READER_REST  4u                          /* times its last wait */
 #define CLOSING_TIME (RECALL_PATIENCE + SILENCE) /* that a new arbiter gets to begin its term */
@@ -273,11 +274,30 @@ static err_t end_earlier_runs(struct fs *fs, uint32_t node, uint32_t run)
     return err;
 }
 
+static void probe_task(struct fs *fs)
+{
+    while (fs->files.probes.first) {
+        struct queue probes = fs->files.probes;
+        fs->files.probes = (struct queue){0};
+        const err_t err = lease_confirm(fs, fs->lease.generation, host_now() + SECOND);
+        while (probes.first)
+            rpc_reply(fs, queue_pop(&probes), err, NULL);
+    }
+    fs->files.is_answering_probes = false;
+}
+
 void permits_serve_recall(struct fs *fs, struct envelope *request)
 {
     const uint64_t object = request->header.object;
     if (request->header.epoch == RECALL_OF_EARLIER_RUNS) {
         rpc_reply(fs, request, end_earlier_runs(fs, (uint32_t)(object >> 32), (uint32_t)object), NULL);
+        return;
+    }
+    if (request->header.epoch == RECALL_PROBE) {
+        queue_push(&fs->files.probes, request);
+        if (!fs->files.is_answering_probes)
+            host_spawn(fs, probe_task);
+        fs->files.is_answering_probes = true;
         return;
     }
     struct file *file = file_find(fs, object);

@@ -14,7 +14,8 @@
  *    committed. A newer batch clears that server's ranges.
  * 5. Tables are not stored. An arbiter that has just restarted, or has replaced another, first recalls every server.
  * 6. A server that cannot be reached is given up after SILENCE, by when it has usually committed its writes. One that
- *    is connected but does not answer is given up later, and one that only reads sooner.
+ *    only reads is given up sooner. One that is slow to commit gets a *probe*. It is given up after RECALL_PATIENCE
+ *    unless it can confirm its lease. If it can, it is only busy, and the calls that wait for it may fail.
  * 7. These times decide only when the arbiter acts. Before it gives a permit that a server of rule 5 or 6 could
  * violate, it fences that server in the inode (terms.h). The writes that the server still has are lost, and their
  * programs are told. */
@@ -28,6 +29,9 @@
 
 /* Within the server, the error of a commit whose permit was of an earlier term. It has not taken effect. */
 #define TERM_ENDED E_NO_SESSION
+
+/* As the `epoch` of RPC_RECALL_PERMITS, beside RECALL_OF_EARLIER_RUNS. It recalls nothing. */
+#define RECALL_PROBE 2u
 
 struct file;
 
