@@ -125,16 +125,18 @@ static void succeed_with_full_lock_table(void)
 {
     struct slice buffered = pattern(1, 100), fresh = pattern(3, 100);
     struct opener o;
-    for (uint32_t gets_lock = 0; gets_lock < 2; gets_lock++) {
+    for (uint32_t variant = 0; variant < 4; variant++) {
+        const bool gets_lock = variant & 1, has_new_term = variant & 2; /* which a successor that writes begins */
         write_without_lock(&o, buffered);
         isolate(1, true);
         OK(lease_fence_others(on(2)));
-        OK(write_file(on(2), "file", 0, fresh));
+        if (has_new_term)
+            OK(write_file(on(2), "file", 0, fresh));
         isolate(1, false);
         if (gets_lock)
             free_lock_table();
         const err_t err = opener_close(&o);
-        expect_file(on(3), "file", fresh);
+        expect_file(on(3), "file", has_new_term ? fresh : pattern(2, 100));
         EXPECT_ERROR(err, E_IO);
     }
     write_without_lock(&o, buffered); /* without a successor, nothing fails */

@@ -96,11 +96,14 @@ static void restart_around(void (*change)(void), uint64_t duration)
     kept_state_save(&kept, &saved);
     kept_state_free(&kept);
     world.delay_of = silence_holder;
+    world.nodes[HOLDER].lacks_raft = true; /* a server that has ended holds no lease */
+    revoke_lease(HOLDER);
     if (change)
         change();
     pause_for(duration);
     kept_state_resume(on(HOLDER), array_slice(&saved), &kept);
     world.delay_of = NULL;
+    world.nodes[HOLDER].lacks_raft = false;
     array_free(&saved);
 }
 
@@ -123,10 +126,7 @@ static void check_restarts(void)
     restart_around(remove_file, RESTART_PATIENCE / 2);
     end_case(false);
     OK(begin_case());
-    world.nodes[HOLDER].lacks_raft = true; /* a server that has ended holds no lease */
-    revoke_lease(HOLDER);
     restart_around(remove_file, 2 * RESTART_PATIENCE);
-    world.nodes[HOLDER].lacks_raft = false;
     EXPECT_ERROR(inode_read(on(WRITER), kept.file->id, &(struct inode){0}), E_GONE);
     kept_state_free(&kept);
 }

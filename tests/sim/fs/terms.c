@@ -193,6 +193,18 @@ static void late_permit_loses_no_write(void)
     end_case("later");
 }
 
+static void silent_arbiter_is_awaited_once(void)
+{
+    begin_case(2);
+    OK(write_file(on(2), "second", 0, text("x")));
+    pause_writer(3 * PATIENCE);
+    sync_on(3, 0, "new");
+    const uint64_t began_at = host_now();
+    OK(write_file(on(3), "second", 0, text("y")));
+    EXPECT(host_now() - began_at < SILENCE);
+    end_case("new");
+}
+
 static void busy_task(struct fs *fs)
 {
     mutex_lock(&openers[2].file->mutex);
@@ -400,6 +412,7 @@ void scenario_terms(void)
     write_learns_of_loss_that_it_causes();
     late_permit_loses_no_write();
     busy_writer_is_awaited();
+    silent_arbiter_is_awaited_once();
     writer_of_other_bytes_is_spared();
     term_spares_other_writers();
     long_pause_is_not_forgotten(false);

@@ -1,4 +1,5 @@
 /* One case for each value that a second node, a lost node or a lost lock could make wrong. */
+#include "files/joint/joint.h"
 #include "sim.h"
 
 #define NODES 3u
@@ -87,6 +88,11 @@ static void sync_task(struct fs *fs)
 {
     OK(opener_sync(&appenders[machine_of(fs->node)]));
     syncs_running--;
+}
+
+static uint64_t lose_verdicts(uint32_t from, const struct envelope *e)
+{
+    return e->header.op == RPC_REPLY && !e->header.store && e->header.object & OFFER_PLACED ? DEADLINE_NEVER : 0;
 }
 
 /* Nodes that sync at the same time commit jointly. */
@@ -267,6 +273,16 @@ static void lost_lock_spares_others(void)
     expect_file(on(3), "file", text("near"));
 }
 
+static bool is_removing;
+
+static void keep_removing(struct fs *fs)
+{
+    while (is_removing) {
+        OK(write_as(fs, OWNER_ACCOUNT_FIRST, "home/empty", 0, 0));
+        OK(path_remove(fs, "home/empty", false));
+    }
+}
+
 static void removed_files_make_room_on_other_nodes(void)
 {
     const uint64_t bytes = 12 * CHUNK_BYTES;
@@ -278,6 +294,21 @@ static void removed_files_make_room_on_other_nodes(void)
         OK(path_remove(on(1 + round % NODES), "home/more", false));
         OK(path_remove(on(1 + round % NODES), "home/file", false));
     }
+    OK(write_as(on(1), OWNER_ACCOUNT_FIRST, "home/file", 0, bytes));
+    struct opener reader;
+    OK(opener_open(on(1), "home/file", OPEN_READ, 0, NO_FENCE, &reader));
+    OK(path_remove(on(1), "home/file", false));
+    pause_for(SECOND);
+    OK(opener_close(&reader));
+    OK(write_as(on(2), OWNER_ACCOUNT_FIRST, "home/file", 0, bytes));
+
+    is_removing = true;
+    host_spawn(on(1), keep_removing);
+    const uint64_t began_at = host_now();
+    EXPECT_ERROR(write_as(on(2), OWNER_ACCOUNT_FIRST, "home/more", 0, bytes), E_QUOTA);
+    EXPECT(host_now() - began_at < PATIENCE / 2); /* later removals are not awaited */
+    is_removing = false;
+    pause_for(PATIENCE);
     limit_first_account(0);
 }
 
@@ -290,6 +321,9 @@ void scenario_values(void)
     write_replaces_time_in_the_future();
     appends_know_their_offsets(false);
     appends_know_their_offsets(true);
+    world.delay_of = lose_verdicts;
+    appends_know_their_offsets(true);
+    world.delay_of = NULL;
     lone_appender_tells_without_a_commit();
     for (uint32_t accepts = 1; accepts < 10; accepts++)
         link_count_survives_lost_node(accepts);

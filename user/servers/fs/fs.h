@@ -30,8 +30,9 @@ struct PACKED arbiter_name {
 
 /* What a server remembers about another node. */
 struct peer {
-    uint64_t silent_since;  /* when a request for a permit first failed, or 0 */
-    uint64_t awaited_until; /* for kept_states_broadcast; 0: it has answered */
+    uint64_t silent_since;    /* when a request for a permit first failed, or 0 */
+    uint64_t unreached_since; /* when a recall first failed also around its links, or 0 */
+    uint64_t awaited_until;   /* for kept_states_broadcast; 0: it has answered */
     uint64_t crowding_told_at;
 };
 

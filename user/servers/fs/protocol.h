@@ -88,7 +88,7 @@ enum open_query {
         3 /* as QUERY_USED for one inode, but late; see server/requests/serve_locks.c. Release 0.4 does not wait */
     ,
     QUERY_REMOVALS =
-        4 /* any item, if the payer `object` has removals; see accounts/removals.h. Release 0.7 finds none */
+        4 /* the item, if the payer `object` has removals; see accounts/removals.h. Release 0.7 finds none */
 };
 
 enum sweep_kind {

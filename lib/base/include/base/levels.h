@@ -79,3 +79,4 @@
 
 /* Not yet released. */
 #define LEVEL_WRITE_TERMS 9u /* every file server obeys the term in an inode */
+#define LEVEL_PLACEMENTS  9u /* an inode tells where a joint commit has put each append */

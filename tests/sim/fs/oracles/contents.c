@@ -319,6 +319,8 @@ void contents_note_position(const struct observed_opener *opener, uint64_t posit
         c->told_end = position;
         if (is_placed(c))
             check_told_end(c);
+        else if (c->confirmed != NO_MOMENT && world.level >= LEVEL_PLACEMENTS)
+            violated("after an append, the offset is the end of that record", "node %u guesses it", c->server->node);
     }
 }
 

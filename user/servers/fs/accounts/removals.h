@@ -9,6 +9,9 @@ struct removal_payers {
 };
 
 void removals_note(struct fs *fs, struct removal_payers payers); /* after reaper_add */
-bool removals_are_pending(struct fs *fs, uint32_t payer);        /* on this server */
-/* Blocks. Calls `fits` until that is true or no server has removals of the payer, and then returns its last result. */
+/* On this server. `item` is that of QUERY_REMOVALS: the least age of the removals that matter, with its bits inverted
+ * so that release 0.7 takes it for no inode's id. */
+bool removals_are_pending(struct fs *fs, uint32_t payer, struct slice item);
+/* Blocks. Calls `fits` until that is true, or no server has removals of the payer from before this call. Returns its
+ * last result. */
 bool removals_make_room(struct fs *fs, uint32_t payer, bool (*fits)(void *), void *context);

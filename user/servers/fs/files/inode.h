@@ -92,8 +92,9 @@ struct inode {
             struct slice xattrs;             /* a set of abi/xattr.h, from LEVEL_XATTRS on */
             struct slice arbiter;            /* see order/terms.h; from LEVEL_WRITE_PERMITS on */
             struct slice receipts;           /* see joint/joint.h; from LEVEL_JOINT_COMMITS on */
+            struct slice placements;         /* likewise; from LEVEL_PLACEMENTS on */
         };
-        struct slice parts[11];
+        struct slice parts[12];
     };
 };
 

@@ -2,6 +2,7 @@
 #include "files/opener.h"
 #include "accounts/promises.h"
 #include "accounts/quota.h"
+#include "accounts/removals.h"
 #include "files/names/directory.h"
 #include "files/names/observer.h"
 #include "files/uses.h"
@@ -180,13 +181,13 @@ static err_t enter_and_follow(const struct opener *o)
     return E_OK;
 }
 
-/* The caller holds the mutex. A combiner of release 0.7 does not tell the offset, and neither does a receipt. */
-static err_t take_position(struct opener *o, bool is_alone)
+/* The caller holds the mutex. Below LEVEL_PLACEMENTS, a joint commit may not have told the offset. */
+static void take_position(struct opener *o, bool is_alone)
 {
     struct file *file = o->file;
     const struct write_place append = o->last_append;
     if (!append.outcome)
-        return E_OK;
+        return;
     if (append.outcome == file->outcome && !is_alone)
         file_commit(file);
     if (append.outcome == file->outcome && append.outcome->promised_at == OFFSET_UNKNOWN)
@@ -197,10 +198,7 @@ static err_t take_position(struct opener *o, bool is_alone)
         o->position = append.outcome->appended_at + append.appended_end;
     else if (append.outcome->loss)
         o->position = file->inode.fields.bytes;
-    else if (file->fs->level >= LEVEL_WRITE_TERMS)
-        return E_IO;
     forget(&o->last_append);
-    return E_OK;
 }
 
 /* If no other node has written for a while, the record stays buffered. A program that asks after each append would
@@ -212,15 +210,16 @@ err_t opener_settle_position(struct opener *o)
         return E_OK;
     if (o->last_append.outcome != o->file->outcome) {
         enter(o);
-        return leave(o, take_position(o, false));
+        take_position(o, false);
+        return leave(o, E_OK);
     }
     TRY(permit_begin(o->file, PERMIT_WRITE, WHOLE_RANGE, &permit));
     const err_t err = enter_and_follow(o);
     const bool is_alone = permit_end(o->file, permit) && permit.term == o->file->origin.term &&
                           o->file->permits.is_sole_writer && permits_has_whole(o->file, PERMIT_WRITE);
-    if (err)
-        return leave(o, err);
-    return leave(o, take_position(o, is_alone));
+    if (!err)
+        take_position(o, is_alone);
+    return leave(o, err);
 }
 
 /* A program's close returns before opener_close begins, so a writer also counts for the node's other openers. */
@@ -320,6 +319,13 @@ static err_t await_other_writers(struct file *file, uint32_t *term)
     return E_OK;
 }
 
+static bool is_last_use_of_removed(const struct file *file)
+{
+    const struct inode *inode = &file->inode;
+    return !inode->links.bytes && file->refs == 1 && inode->fields.header.type == FILE_REGULAR &&
+           inode->value->payload.bytes && !inode->value->snapshot;
+}
+
 err_t opener_close(struct opener *o)
 {
     err_t err = E_OK;
@@ -338,8 +344,11 @@ err_t opener_close(struct opener *o)
         promise_end(o->file);
     leave(o, E_OK);
     uses_remove(o->file, o->id);
-    if (o->flags & OPEN_UNNAMED)
+    if (o->flags & OPEN_UNNAMED || is_last_use_of_removed(o->file)) {
+        const struct inode_fields *fields = &o->file->inode.fields;
         reaper_add(o->file->fs, (struct garbage){GARBAGE_LINK, o->file->id, 0});
+        removals_note(o->file->fs, (struct removal_payers){payer_of(fields->user, fields->group), fields->group});
+    }
     file_put(o->file);
     return err;
 }

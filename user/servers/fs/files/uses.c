@@ -84,7 +84,7 @@ struct buffer *uses_answer(struct fs *fs, const struct rpc_header *request, stru
 {
     struct array found = {0};
     if (request->epoch == QUERY_REMOVALS)
-        return buffer_join(removals_are_pending(fs, (uint32_t)request->object) ? inodes : NO_BYTES, NO_BYTES);
+        return buffer_join(removals_are_pending(fs, (uint32_t)request->object, inodes) ? inodes : NO_BYTES, NO_BYTES);
     EACH (const struct packed_id, inode, inodes) {
         struct file *file = file_find(fs, inode->id);
         const bool is_in_use = file && (request->epoch == QUERY_OPEN || is_used_by_others(file, request->object));

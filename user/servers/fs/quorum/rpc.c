@@ -160,7 +160,8 @@ static void serve_node_request(struct fs *fs, struct envelope *request)
 
 void rpc_receive(struct fs *fs, struct envelope *envelope)
 {
-    fs_peer(fs, envelope->node)->silent_since = 0;
+    struct peer *peer = fs_peer(fs, envelope->node);
+    peer->silent_since = peer->unreached_since = 0;
     if (envelope->header.op == RPC_REPORT || envelope->header.op == RPC_ROSTER || envelope->header.op == RPC_SWEEP)
         roster_learn(fs, buffer_slice(envelope->body), !fs->roster);
     if (envelope->header.op == RPC_REPLY)

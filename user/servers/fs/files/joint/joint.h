@@ -62,6 +62,11 @@ struct PACKED receipt {
     uint64_t operation, base_version;
 };
 
+/* The inode's part `placements` has one for each of its first receipts: the file's size before that offer's pieces. */
+struct PACKED placement_of_offer {
+    uint64_t appended_at;
+};
+
 /* offer.c. Blocks. Offers the writes on file->inode, and then adopts a newer inode if there is one. The errors are
  * those of a verdict, except that an unknown outcome gives E_IO. */
 err_t offer_writes(struct file *file, uint32_t lease);

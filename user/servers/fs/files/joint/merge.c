@@ -4,7 +4,7 @@
 
 struct merge {
     struct file file; /* is in no table, and has no mutex */
-    struct array fences, receipts;
+    struct array fences, receipts, placements;
     struct array overwritten; /* the ids of offered chunks that the commit does not use */
 };
 
@@ -93,10 +93,17 @@ static bool admit(struct merge *m, const struct offer *offer)
 
 static void keep_older_receipts(struct merge *m)
 {
+    struct slice placements = m->file.inode.placements;
     EACH (const struct receipt, older, m->file.inode.receipts) {
-        if (m->receipts.bytes < RECEIPTS_MAX * sizeof *older && !has_receipt_of(&m->receipts, older->node))
+        const struct slice placement = {placements.at, smaller(placements.bytes, sizeof(struct placement_of_offer))};
+        if (m->receipts.bytes < RECEIPTS_MAX * sizeof *older && !has_receipt_of(&m->receipts, older->node)) {
             array_add(&m->receipts, SLICE_OF(*older));
+            array_add(&m->placements, placement);
+        }
+        placements = slice_from(placements, placement.bytes);
     }
+    if (fs_has_level(m->file.fs, LEVEL_PLACEMENTS))
+        m->file.inode.placements = array_slice(&m->placements);
     m->file.inode.receipts = array_slice(&m->receipts);
 }
 
@@ -107,8 +114,10 @@ static err_t merge_offers(struct merge *m, struct offer *offers)
         ASSERT(offer->encoded.bytes == offer->bytes);
         offer->is_turned_away = !admit(m, offer);
         offer->appended_at = file_size(&m->file, &m->file.inode);
-        if (!offer->is_turned_away)
-            TRY(put_pieces(m, slice_from(array_slice(&offer->encoded), sizeof offer->head)));
+        if (offer->is_turned_away)
+            continue;
+        array_add(&m->placements, SLICE_OF(offer->appended_at));
+        TRY(put_pieces(m, slice_from(array_slice(&offer->encoded), sizeof offer->head)));
     }
     if (!m->receipts.bytes)
         return E_STALE_FENCE;
@@ -146,6 +155,7 @@ err_t merge_and_commit(struct fs *fs, struct inode *inode, struct offer *offers,
     blocks_clear(&m.file, false);
     array_free(&m.fences);
     array_free(&m.receipts);
+    array_free(&m.placements);
     array_free(&m.overwritten);
     return verdict_of(err, maybe_applied);
 }

@@ -104,8 +104,13 @@ static err_t find_outcome(struct file *file, uint64_t operation, uint64_t base_v
     if (file_retry(file, replace_base, &base_version) != E_OK)
         return E_IO;
     EACH (const struct receipt, receipt, file->inode.receipts) {
-        if (receipt->node == file->fs->node)
-            return receipt->operation == operation ? E_OK : E_CONFLICT;
+        const struct slice placement = slice_from(file->inode.placements, count * sizeof(struct placement_of_offer));
+        if (receipt->node == file->fs->node && receipt->operation != operation)
+            return E_CONFLICT;
+        if (receipt->node == file->fs->node) {
+            (void)slice_get(placement, &file->outcome->appended_at, sizeof file->outcome->appended_at);
+            return E_OK;
+        }
         oldest_base = receipt->base_version;
         count++;
     }

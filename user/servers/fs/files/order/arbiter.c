@@ -190,18 +190,24 @@ static bool only_reads(const struct permit_holder *holder)
     return !(holder->whole & ~PERMIT_READ) && !holder->ranges.bytes;
 }
 
-/* Blocks. For a server that has not answered this one. Returns whether it has answered another by the deadline. */
+/* Blocks. For a server that has not answered this one. Returns whether it has answered another by the deadline. A
+ * server that stays out of reach is awaited only once, and not for each of its files. */
 static bool recall_around(struct fs *fs, uint64_t id, uint32_t node, uint64_t deadline)
 {
     struct node_set nodes = {0};
     node_set_add(&nodes, node);
-    for (struct retry retry = {.deadline = deadline};;) {
+    struct peer *peer = fs_peer(fs, node);
+    if (!peer->unreached_since)
+        peer->unreached_since = host_now();
+    for (struct retry retry = {.deadline = smaller(deadline, peer->unreached_since + PERMIT_TIME + SILENCE)};;) {
         struct broadcast b =
             broadcast_begin(fs, (struct rpc_header){.op = RPC_RECALL_PERMITS, .object = id}, NO_BYTES, nodes);
         broadcast_around(&b);
         broadcast_end(&b);
-        if (node_set_is_empty(&b.unanswered))
+        if (node_set_is_empty(&b.unanswered)) {
+            fs_peer(fs, node)->unreached_since = 0;
             return true;
+        }
         const bool is_lost = lease_keep_holders(fs, &b.unanswered) == E_OK && node_set_is_empty(&b.unanswered);
         if ((is_lost && fs_has_level(fs, LEVEL_WRITE_TERMS)) || !retry_again(&retry))
             return false;
