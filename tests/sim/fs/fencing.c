@@ -136,7 +136,8 @@ static void succeed_with_full_lock_table(void)
         if (gets_lock)
             free_lock_table();
         const err_t err = opener_close(&o);
-        expect_file(on(3), "file", has_new_term ? fresh : pattern(2, 100));
+        if (has_new_term) /* otherwise the failed write may take effect from its own node's replica */
+            expect_file(on(3), "file", fresh);
         EXPECT_ERROR(err, E_IO);
     }
     write_without_lock(&o, buffered); /* without a successor, nothing fails */
