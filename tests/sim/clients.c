@@ -4,7 +4,9 @@
 
 #define RECORDED_MAX 4u /* the search for an order grows exponentially with concurrent clients */
 
-static struct client clients[CLIENTS_AT_MOST];
+#define READER_READS 10u
+
+static struct client clients[CLIENTS_AT_MOST + 1]; /* and the reader */
 static uint32_t client_count;
 static uint64_t last_token;
 static bool stopped;
@@ -67,10 +69,25 @@ static bool begin(struct client *c)
     return true;
 }
 
+static void choose_read(struct client *c) {} /* an empty operation is a read */
+
+static const struct workload reader_workload = {.choose = choose_read};
+
+void clients_add_reader(const struct machine *n)
+{
+    add_client(n->number, &reader_workload);
+}
+
+bool clients_reader_is_served(void)
+{
+    return clients[client_count - 1].answers >= READER_READS;
+}
+
 void client_event(struct event *e)
 {
     struct client *c = &clients[e->who];
-    if (!stopped && !(machine_enter(c->machine) && begin(c)))
+    const bool works = !stopped || (c->workload == &reader_workload && !clients_reader_is_served());
+    if (works && !(machine_enter(c->machine) && begin(c)))
         think(c);
 }
 

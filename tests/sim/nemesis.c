@@ -579,7 +579,7 @@ static bool follows(const struct machine *n, const struct machine *leader)
     return n != NULL && n->up && !w.broken[n->number] && (n == leader || raft_id_equal(n->raft->leader, leader->id));
 }
 
-bool nemesis_part(const struct machine *leader)
+const struct machine *nemesis_spare_voter(const struct machine *leader)
 {
     const struct raft_conf *conf = &leader->raft->conf;
     for (uint32_t i = 1; i <= w.p.nodes; i++) {
@@ -592,9 +592,15 @@ bool nemesis_part(const struct machine *leader)
         if (victim == leader || w.broken[i] || !raft_conf_is_voter(conf, victim->id) ||
             raft_conf_vote_result(conf, votes) != RAFT_VOTE_WON)
             continue;
-        return cut(leader->number, i, true);
+        return victim;
     }
-    return false;
+    return NULL;
+}
+
+bool nemesis_part(const struct machine *leader)
+{
+    const struct machine *victim = nemesis_spare_voter(leader);
+    return victim != NULL && cut(leader->number, victim->number, true);
 }
 
 void nemesis_calm(void)

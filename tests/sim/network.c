@@ -14,7 +14,8 @@ static void deliver_later(const struct machine *from, const struct machine *to, 
 {
     void *copy = malloc(count);
     memcpy(copy, bytes, count);
-    uint64_t delay = draw_delay(), *newest = &w.newest_ns[from->number][to->number];
+    uint64_t delay = draw_delay() + w.distance_ns[from->number] + w.distance_ns[to->number];
+    uint64_t *newest = &w.newest_ns[from->number][to->number];
     w.s.reordered += w.now_ns + delay < *newest;
     if (w.now_ns + delay > *newest)
         *newest = w.now_ns + delay;

@@ -169,6 +169,7 @@ struct world {
     struct machine nodes[NODES_AT_MOST + 1]; /* by number, from 1 */
     bool cut[NODES_AT_MOST + 1][NODES_AT_MOST + 1];
     uint64_t newest_ns[NODES_AT_MOST + 1][NODES_AT_MOST + 1]; /* when the last of what was sent arrives */
+    uint64_t distance_ns[NODES_AT_MOST + 1];                  /* added to the delay of its packets, both ways */
     bool formed;                                              /* faults begin once every node has joined */
     bool calm, trace;                                         /* calm: the liveness phase */
     bool broken[NODES_AT_MOST + 1];      /* calm: not of the core; stays cut off, or without a disk that writes */
@@ -258,6 +259,8 @@ void clients_applied(const struct tables_op *op, const struct tables_result *res
 bool clients_progressed(uint32_t operations); /* since clients_mark(), each of them in the healed quorum */
 void clients_mark(void);
 void clients_stop(void);
+void clients_add_reader(const struct machine *n); /* it reads a few times, although the others have stopped */
+bool clients_reader_is_served(void);
 bool clients_are_done(void); /* none of those waits for an answer */
 
 /* operators.c */
@@ -286,6 +289,7 @@ void nemesis_calm(void); /* heals a quorum for ever and leaves the rest broken *
  * term from before. */
 const struct machine *nemesis_return(void);
 /* Cuts the link between it and one other voter, without whom it has a quorum. False: there is none such. */
+const struct machine *nemesis_spare_voter(const struct machine *leader); /* whom its quorum does not need, or NULL */
 bool nemesis_part(const struct machine *leader);
 void nemesis_heal(void);
 

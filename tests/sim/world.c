@@ -277,6 +277,21 @@ static void check_peace(void)
     w.s.parted++;
 }
 
+/* A follower's links suddenly take up to half a second each way, which may be more than an election timeout. */
+static void check_distance(void)
+{
+    run_until(w.now_ns + 5 * SECOND, NULL);
+    const struct machine *leader = nemesis_return();
+    const struct machine *far = leader != NULL ? nemesis_spare_voter(leader) : NULL;
+    if (far == NULL || !raft_id_equal(far->raft->leader, leader->id))
+        return;
+    w.distance_ns[far->number] = rng_between(200 * MS, 500 * MS);
+    trace("node %u is %llu ms away", far->number, (ull)(w.distance_ns[far->number] / MS));
+    run_until(w.now_ns + 5 * SECOND, NULL);
+    clients_add_reader(far);
+    w.s.distant += comes_true(clients_reader_is_served, "does not serve the reads of a distant follower");
+}
+
 static void liveness(void)
 {
     nemesis_calm();
@@ -294,6 +309,8 @@ static void liveness(void)
         return;
     if (rng_chance(250000))
         check_peace();
+    else if (rng_chance(150000))
+        check_distance();
     nemesis_heal();
     run_until(w.now_ns + BOUND_NS, newest_has_all);
 }

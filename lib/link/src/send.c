@@ -3,6 +3,12 @@
 
 #define REORDER 3u /* acknowledged this far beyond a fragment, it counts as lost */
 
+#define FULL_CHUNK_BYTES (CHUNK_FRAGMENT_BYTES + FRAGMENT_SENT)
+
+#define COPIES     2u
+#define COPY_BYTES 256u         /* of a fragment, at most */
+#define DISTANT_NS 100000000ull /* a round trip */
+
 static size_t fragment_size(uint32_t bytes)
 {
     return sizeof(struct fragment) + bytes;
@@ -111,10 +117,15 @@ err_t link_send_datagram(struct link *l, uint32_t peer, uint32_t session, const 
     return E_OK;
 }
 
+static uint32_t chunk_bytes(const struct fragment *f)
+{
+    return CHUNK_FRAGMENT_BYTES + f->bytes;
+}
+
 static void arrived(struct session *s, struct fragment *f)
 {
     if (!f->lost)
-        s->under_way--;
+        s->under_way -= chunk_bytes(f);
     f->arrived = true;
     s->lost -= f->lost;
     f->lost = false;
@@ -125,11 +136,11 @@ static void mark_lost(struct session *s, struct fragment *f)
 {
     f->lost = true;
     s->lost++;
-    s->under_way--;
+    s->under_way -= chunk_bytes(f);
 }
 
 /* What the peer says it has. Claims about what was never sent are void. The newest of what is acknowledged at once says
- * how long the way is; if any was sent again, nothing does: the acknowledgement before may have been lost. */
+ * how long the way is; if any was sent again, that is only a bound: the acknowledgement before may have been lost. */
 static uint32_t note_arrivals(struct session *s, struct sending *q, uint64_t now_ns, uint32_t next, uint64_t bits)
 {
     uint32_t highest = next;
@@ -140,13 +151,15 @@ static uint32_t note_arrivals(struct session *s, struct sending *q, uint64_t now
         bool here = (int32_t)ahead < 0 || (ahead >= 1 && ahead <= 64 && bits >> (ahead - 1) & 1);
         if (here && !f->arrived) {
             again = again || f->times > 1;
-            newest_ns = f->sent_ns > newest_ns ? f->sent_ns : newest_ns;
+            newest_ns = larger(f->first_sent_ns, newest_ns);
             arrived(s, f);
         }
         if (here && (int32_t)(f->sequence - highest) > 0)
             highest = f->sequence;
     }
-    if (newest_ns && !again)
+    if (again)
+        pace_bounded(s, now_ns, newest_ns);
+    else if (newest_ns)
         pace_measured(s, now_ns - newest_ns);
     return highest;
 }
@@ -194,20 +207,21 @@ static struct fragment *next_lost(const struct sending *q)
     return NULL;
 }
 
-static bool has_under_way(const struct sending *q)
+static bool has_its_share(const struct sending *q)
 {
-    for (const struct fragment *f = q->first; f && f != q->fresh; f = f->next) {
+    uint32_t bytes = 0;
+    for (const struct fragment *f = q->first; f && f != q->fresh && bytes < FULL_CHUNK_BYTES; f = f->next) {
         if (!f->arrived && !f->lost)
-            return true;
+            bytes += chunk_bytes(f);
     }
-    return false;
+    return bytes >= FULL_CHUNK_BYTES;
 }
 
-/* One fragment of each channel may always be under way: what the peer has no room for on one holds up none of the
- * others. */
+/* A full fragment's bytes of each channel may always be under way: what the peer has no room for on one holds up none
+ * of the others. */
 static struct fragment *next_to_send(const struct session *s, struct sending *q)
 {
-    if (s->under_way >= s->window && has_under_way(q))
+    if (s->under_way >= s->window * FULL_CHUNK_BYTES && has_its_share(q))
         return NULL;
     struct fragment *f = s->lost ? next_lost(q) : NULL;
     return f ? f : in_window(q) ? q->fresh : NULL;
@@ -224,8 +238,7 @@ bool send_ready(const struct session *s)
     return false;
 }
 
-static void put_fragment(struct session *s, struct sending *q, struct fragment *f, uint32_t channel, uint64_t now_ns,
-                         struct wire_writer *w)
+static void put_chunk(const struct fragment *f, uint32_t channel, struct wire_writer *w)
 {
     wire_put_u8(w, CHUNK_FRAGMENT);
     wire_put_u8(w, (uint8_t)channel);
@@ -233,13 +246,34 @@ static void put_fragment(struct session *s, struct sending *q, struct fragment *
     wire_put_u32(w, f->sequence);
     wire_put_u32(w, f->message_bytes);
     wire_put_bytes(w, f->data, f->bytes);
-    if (f == q->fresh)
+}
+
+static void put_fragment(struct session *s, struct sending *q, struct fragment *f, uint32_t channel, uint64_t now_ns,
+                         struct wire_writer *w)
+{
+    put_chunk(f, channel, w);
+    if (f == q->fresh) {
         q->fresh = f->next;
+        f->first_sent_ns = now_ns;
+    }
     s->lost -= f->lost;
     f->lost = false;
     f->sent_ns = now_ns;
     f->times += f->times < 255;
-    s->under_way++;
+    s->under_way += chunk_bytes(f);
+}
+
+/* Heartbeats wait behind a lost fragment for a round trip, which on a slow link can exceed an election timeout. So the
+ * spare capacity of the next frames repeats short consensus fragments. A copy counts as no transmission. */
+static void put_copies(struct sending *q, uint64_t now_ns, struct wire_writer *w)
+{
+    for (struct fragment *f = q->first; f && f != q->fresh; f = f->next) {
+        const bool wanted = !f->arrived && f->copies < COPIES && f->bytes <= COPY_BYTES && f->sent_ns < now_ns;
+        if (wanted && w->room - w->used >= chunk_bytes(f)) {
+            put_chunk(f, LINK_RAFT, w);
+            f->copies++;
+        }
+    }
 }
 
 /* As many fragments as fit and may be under way; the channels in order of their urgency. */
@@ -248,11 +282,13 @@ void send_fill(struct session *s, uint64_t now_ns, struct link_statistics *stati
     for (uint32_t c = 0; c < LINK_CHANNELS; c++) {
         struct sending *q = &s->sending[c];
         struct fragment *f;
-        while ((f = next_to_send(s, q)) && w->room - w->used >= CHUNK_FRAGMENT_BYTES + f->bytes) {
+        while ((f = next_to_send(s, q)) && w->room - w->used >= chunk_bytes(f)) {
             statistics->resent += f->times > 0;
             put_fragment(s, q, f, c, now_ns, w);
         }
     }
+    if (s->rtt_ns >= DISTANT_NS)
+        put_copies(&s->sending[LINK_RAFT], now_ns, w);
 }
 
 static uint64_t oldest_sent(const struct session *s)

@@ -119,6 +119,11 @@ void session_end(struct link *l, struct peer *p)
 #define ANSWER_NS 190000000ull  /* for an answer; less than until a handshake comes again */
 #define VALID_NS  1000000000ull /* so long an answer counts */
 
+static uint64_t answer_ns(const struct session *s)
+{
+    return larger(ANSWER_NS, 2 * s->rtt_ns);
+}
+
 static bool silent_since_asked(const struct session *s)
 {
     return s->asked_ns && s->heard_ns <= s->asked_ns;
@@ -136,11 +141,11 @@ uint64_t session_ask(struct peer *p, uint64_t now_ns, const struct seal_identity
     struct session *s = &p->session;
     if (!is_another(p, another))
         return now_ns;
-    if (!silent_since_asked(s) && (!s->asked_ns || now_ns - s->asked_ns >= VALID_NS)) {
+    if (!silent_since_asked(s) && (!s->asked_ns || now_ns - s->asked_ns >= VALID_NS + 2 * s->rtt_ns)) {
         s->asked_ns = now_ns;
         s->sent_ns = 0; /* at once */
     }
-    return now_ns + ANSWER_NS;
+    return now_ns + answer_ns(s);
 }
 
 /* Once there were two, silence as ever is the end of it, and not a short one: else they would take turns. */
@@ -151,7 +156,7 @@ bool session_gives_way(struct peer *p, uint64_t now_ns, const struct seal_identi
         return true;
     session_ask(p, now_ns, another);
     if (silent_since_asked(s))
-        return !s->has_twin && now_ns - s->asked_ns >= ANSWER_NS;
+        return !s->has_twin && now_ns - s->asked_ns >= answer_ns(s);
     s->has_twin = true;
     return false;
 }

@@ -35,11 +35,12 @@ enum chunk {
 
 struct fragment {
     struct fragment *next;
-    uint64_t sent_ns;
+    uint64_t first_sent_ns, sent_ns;
     uint32_t sequence, number; /* number: of its message */
     uint32_t message_bytes;    /* 0: not the first of its message */
     uint16_t bytes;
-    uint8_t times; /* it was sent */
+    uint8_t times;  /* it was sent */
+    uint8_t copies; /* see put_copies() */
     bool arrived, lost;
     uint8_t data[];
 };
@@ -104,9 +105,11 @@ struct session {
     uint32_t datagram_count;
     /* pace */
     uint64_t rtt_ns, rtt_spread_ns, timeout_ns;
-    uint32_t window, threshold, under_way, credit;
-    uint32_t lost;      /* fragments that wait to be sent again */
-    uint64_t oldest_ns; /* no fragment in flight was sent before this */
+    uint64_t rtt_bound_ns, bound_taken_ns, bounded_timeout_ns; /* see pace_bounded() */
+    uint32_t window, threshold, credit;                        /* in full fragments */
+    uint32_t under_way;                                        /* bytes, with the chunks' headers */
+    uint32_t lost;                                             /* fragments that wait to be sent again */
+    uint64_t oldest_ns;                                        /* no fragment in flight was sent before this */
     uint64_t shrunk_ns;
 };
 
@@ -324,6 +327,7 @@ bool stall_found(const struct link *l, struct session *s, uint64_t now_ns);
 /* pace.c: how much may be under way, and when what is lost is known to be */
 void pace_start(struct session *s);
 void pace_measured(struct session *s, uint64_t rtt_ns);
+void pace_bounded(struct session *s, uint64_t now_ns, uint64_t first_sent_ns); /* a resent fragment has arrived */
 void pace_received(struct session *s, bool in_order);
 void pace_arrived(struct session *s);
 void pace_lost(struct session *s, uint64_t now_ns, bool timed_out);

@@ -10,6 +10,14 @@ uint64_t lease_renew_ns(const struct tables *t)
     return interval_ns < LEASE_RENEW_NS ? interval_ns : LEASE_RENEW_NS;
 }
 
+uint64_t lease_renew_over(const struct tables *t, uint64_t round_trip_ns)
+{
+    const uint64_t interval_ns = lease_renew_ns(t);
+    if (round_trip_ns > tables_lease_ns(t) / 20)
+        return interval_ns / 2;
+    return interval_ns;
+}
+
 void lease_clock_follow(struct lease_clock *clock, const struct tables *t, uint64_t now_ns)
 {
     if (clock->begun && clock->base_ns == tables_time_ns(t))

@@ -18,6 +18,9 @@
 /* ---- the leader ---- */
 
 uint64_t lease_renew_ns(const struct tables *t); /* the interval between renewals */
+/* The same for a node with that round trip to the leader. Its report and the renewal use up a part of its lease on
+ * their way, so a distant node needs both twice as often. */
+uint64_t lease_renew_over(const struct tables *t, uint64_t round_trip_ns);
 
 /* Cluster time runs by this leader's clock from the last value in the log, counted from when that was applied here, be
  * it before this one led: else no lease would ever end where leaders change more often than they renew. A later value

@@ -161,15 +161,18 @@ static struct node_set who_may_be_alive(struct node *n)
     return nodes;
 }
 
-/* A silent node's lease can end, or the patience with it, before the regular renewal. */
+/* A silent node's lease can end, or the patience with it, before the regular renewal. A distant node needs an
+ * earlier one. */
 static uint64_t next_renewal_ns(struct node *n, uint64_t cluster_ns)
 {
     const struct node_set answering = who_answers(n);
     uint64_t due_ns = n->now_ns + lease_renew_after(n->tables, &answering, cluster_ns);
     for (uint32_t i = 0; i < n->others_end; i++) {
         struct link_peer_view view;
-        if (n->others[i].session && link_peer(n->link, i, &view) && view.heard_ns + patience_ns(n) >= n->now_ns)
-            due_ns = smaller(due_ns, view.heard_ns + patience_ns(n) + 1);
+        if (!n->others[i].session || !link_peer(n->link, i, &view) || view.heard_ns + patience_ns(n) < n->now_ns)
+            continue;
+        due_ns = smaller(due_ns, view.heard_ns + patience_ns(n) + 1);
+        due_ns = smaller(due_ns, n->now_ns + lease_renew_over(n->tables, view.rtt_ns));
     }
     return due_ns;
 }

@@ -5,6 +5,7 @@
 #define NO_SEQUENCE   UINT64_MAX    /* of a release that waits to propose its next slice */
 #define BACKLOG_BYTES (32ull << 20) /* a quarter of a second at 1 Gbit/s */
 #define BULKY_BYTES   1024u
+#define TRIP_BYTES    4096u /* a link carries at least so much in a round trip */
 
 static struct pending *find_token(struct node *n, uint64_t token)
 {
@@ -161,9 +162,18 @@ bool node_propose_once(struct node *n, const struct tables_op *op)
     return hand_over(n, &s, n->record, tables_encode(op, n->record, TABLES_ENTRY_MAX));
 }
 
-static bool due(const struct node *n, const struct pending *p, uint64_t term)
+/* A forwarded proposal is applied here after up to three round trips, and the time that its bytes take. */
+static bool is_overdue(struct node *n, const struct pending *p)
 {
-    return p->entry && (!p->sent_ns || p->sent_term != term || n->now_ns - p->sent_ns >= RETRY_NS);
+    if (n->now_ns - p->sent_ns < RETRY_NS)
+        return false;
+    const struct link_peer_view leader = node_link_to_leader(n);
+    return n->now_ns - p->sent_ns >= (3 + p->bytes / TRIP_BYTES) * leader.rtt_ns && !node_link_is_behind(&leader);
+}
+
+static bool due(struct node *n, const struct pending *p, uint64_t term)
+{
+    return p->entry && (!p->sent_ns || p->sent_term != term || is_overdue(n, p));
 }
 
 /* Who waits for it hears before it is sent for the first time, and if it was not after all. False: it must not be. */

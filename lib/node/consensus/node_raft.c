@@ -222,11 +222,23 @@ static bool must_give_way(const struct node *n, const struct raft_message *m)
            !raft_conf_is_voter(raft_conf_now(n->raft), m->to);
 }
 
+_Static_assert(CHUNK_BYTES >= BEHIND_BYTES, "a chunk in flight holds back its repeats");
+
+/* Raft repeats a probe or a chunk within two heartbeats, until it is answered. On a slow link the copies would crowd
+ * out everything else. */
+static bool must_wait_for_link(const struct node *n, const struct other *o, const struct raft_message *m)
+{
+    struct link_peer_view view;
+    const struct raft_peer *p = m->type == RAFT_MSG_APPEND ? raft_peer(n->raft, m->to) : NULL;
+    const bool is_repeated = m->type == RAFT_MSG_SNAPSHOT || (p && p->state == RAFT_PROBE);
+    return is_repeated && link_peer(n->link, node_other_slot(n, o), &view) && node_link_is_behind(&view);
+}
+
 static void send_message(struct node *n, const struct raft_message *m)
 {
     struct other *o = node_other_by_raft(n, m->to.node);
     size_t bytes;
-    if (!o || !o->heard || o->hello.log_id[0] != m->to.log || must_give_way(n, m))
+    if (!o || !o->heard || o->hello.log_id[0] != m->to.log || must_give_way(n, m) || must_wait_for_link(n, o, m))
         return;
     if ((m->type == RAFT_MSG_PREVOTE || m->type == RAFT_MSG_VOTE) && node_is_removed(n))
         return; /* it does not know of its removal by its own log, and disturbs nobody */
@@ -361,6 +373,10 @@ void node_raft_run(struct node *n)
 {
     if (!n->raft_running)
         return;
+    if (n->now_ns >= n->consensus.round_trip_due_ns) {
+        n->consensus.round_trip_due_ns = n->now_ns + n->config.heartbeat_ns;
+        raft_leader_round_trip(n->raft, node_link_to_leader(n).rtt_ns);
+    }
     raft_tick(n->raft, n->now_ns);
     if (n->consensus.rows_left <= 0 && pace_is_due(&n->consensus.pace, n->now_ns))
         n->consensus.rows_left = n->config.slice_bytes / ROW_BYTES;

@@ -17,6 +17,7 @@ struct node_consensus {
     bool was_led;                        /* the same */
     enum raft_role was_role;
     uint64_t campaign_ns, election_ns; /* when it first asked for votes, and how long it took to lead */
+    uint64_t round_trip_due_ns;        /* when Raft is next told the round trip to the leader */
     uint8_t *scratch;                  /* one encoded raft message */
     size_t scratch_bytes;
     int64_t rows_left; /* that this slice may apply. An entry counts by its size and the rows that it releases */

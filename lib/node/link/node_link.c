@@ -24,6 +24,16 @@ struct other *node_other_by_number(struct node *n, uint32_t number)
     return o && o->session && o->number == number ? o : NULL;
 }
 
+struct link_peer_view node_link_to_leader(struct node *n)
+{
+    struct link_peer_view view = {0};
+    const struct raft_id leader = n->raft_running ? raft_brief(n->raft).leader : (struct raft_id){0, 0};
+    const struct other *o = leader.log ? node_other_by_raft(n, leader.node) : NULL;
+    if (o)
+        link_peer(n->link, node_other_slot(n, o), &view);
+    return view;
+}
+
 void node_link_doubt(struct node *n, uint32_t number)
 {
     const struct other *o = node_other_by_number(n, number);
@@ -632,7 +642,8 @@ void node_links_say(struct node *n)
     else if (n->now_ns >= n->links.hello_due_ns)
         hello_in_turn(n);
     if (n->now_ns >= n->links.load_due_ns) {
-        n->links.load_due_ns = n->now_ns + (n->tables ? lease_renew_ns(n->tables) / 2 : LOAD_NS);
+        n->links.load_due_ns =
+            n->now_ns + (n->tables ? lease_renew_over(n->tables, node_link_to_leader(n).rtt_ns) / 2 : LOAD_NS);
         link_vet_again(n->link);         /* the tables may say more than when they began */
         n->links.numbers_changed = true; /* the news of a removal ends with time, and a link may have been full */
         send_loads(n);

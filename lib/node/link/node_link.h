@@ -10,6 +10,7 @@
 #define REFUSED_NS     (60 * SECOND_NS) /* so long it is shown */
 #define HELLO_NS       SECOND_NS        /* between those of a node that is no member, has no leader, or no log server */
 #define LOAD_NS        SECOND_NS
+#define BEHIND_BYTES   16384u
 #define IDENTITY_MOVED 2u /* flag of a link's identity: the node id is another machine's, and came with the log */
 
 /* ---- what nodes tell each other on the raft channel, first byte ---- */
@@ -103,6 +104,13 @@ void node_hello_all(struct node *n);
 struct other *node_other_by_raft(struct node *n, uint64_t raft_node); /* NULL: no session */
 struct other *node_other_by_number(struct node *n, uint32_t number);  /* NULL: no session */
 bool node_send_control(struct node *n, const struct other *o, enum control kind, const void *data, size_t bytes);
+/* The link to the leader, as last measured. All zero on the leader, and without such a link. */
+struct link_peer_view node_link_to_leader(struct node *n);
+/* So much waits on the consensus channel that a repeated message would only queue up behind its original. */
+static inline bool node_link_is_behind(const struct link_peer_view *view)
+{
+    return view->queued_bytes[LINK_RAFT] >= BEHIND_BYTES;
+}
 uint32_t node_other_slot(const struct node *n, const struct other *o);
 
 /* Another machine with this node id is there. */

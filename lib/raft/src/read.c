@@ -114,12 +114,18 @@ void raft_reads_fail(struct raft *r)
     }
 }
 
+void raft_leader_round_trip(struct raft *r, uint64_t round_trip_ns)
+{
+    r->leader_round_trip_ns = round_trip_ns;
+}
+
 /* The question or its answer may be lost. */
 void raft_reads_time(struct raft *r)
 {
+    const uint64_t patience_ns = r->config.election_ns + 2 * r->leader_round_trip_ns;
     for (uint32_t i = r->read_count; i-- > 0;) {
         struct raft_read_pending *read = &r->reads[i];
-        if (read->confirmed || r->now_ns - read->since_ns < r->config.election_ns)
+        if (read->confirmed || r->now_ns - read->since_ns < patience_ns)
             continue;
         if (!raft_is_somebody(read->from))
             finish(r, read, true);

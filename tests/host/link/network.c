@@ -145,7 +145,8 @@ static void put_in_transit(const struct packet *p)
         return; /* a full queue loses */
     struct packet *copy = &net.transit[net.transit_count++];
     *copy = *p;
-    copy->due_ns = net.now_ns + MS / 10 + random_below(&net.random, net.delay_ms * 1000 + 1) * 1000ull;
+    copy->due_ns =
+        net.now_ns + MS / 10 + net.latency_ms * MS + random_below(&net.random, net.delay_ms * 1000 + 1) * 1000ull;
 }
 
 static void carry(struct packet *p)

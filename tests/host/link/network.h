@@ -47,6 +47,7 @@ struct network {
     uint64_t renew_ms, renew_bytes;                  /* of links opened from now on */
     bool entropy;                                    /* the same */
     uint32_t loss_percent, double_percent, delay_ms; /* delay: at most, at random: reorders */
+    uint32_t latency_ms;                             /* of every frame, before that delay */
     uint32_t starve_percent;                         /* so often there is no memory */
     size_t block_most;      /* memory is so fragmented that there is no longer block; 0: it is not */
     size_t memory_limit;    /* of links opened from now on */

@@ -102,6 +102,26 @@ static void test_twin_of_a_peer_stays_outside(void)
     }
 }
 
+/* The known machine gets the time that its answer needs. */
+static void test_twin_of_a_distant_peer_stays_outside(void)
+{
+    for (uint32_t third = 0; third < 3; third += 2) {
+        uint32_t known = 1, twin = 2 - third, number;
+        network_start(3, 80 + third);
+        network_boot(twin, "lab", 9, 100 + twin);
+        net.latency_ms = 400;
+        network_run(5000);
+        for (uint32_t i = 0; i < 5; i++) {
+            CHECK_EQUAL(network_send(third, known, LINK_RAFT, "measured", 8, &number), E_OK);
+            network_run(1000);
+        }
+        network_boot(twin, "lab", 1, 100 + known);
+        network_run(20000);
+        CHECK(network_linked(third, known) && !net.nodes[twin].ups && !net.nodes[third].downs);
+        network_stop();
+    }
+}
+
 /* ---- an eavesdropper who keeps everything, plays it again and alters it ---- */
 
 static struct packet kept[2000];
@@ -454,6 +474,7 @@ int main(void)
     RUN(test_strangers_stay_outside);
     RUN(test_same_node_id_is_refused);
     RUN(test_twin_of_a_peer_stays_outside);
+    RUN(test_twin_of_a_distant_peer_stays_outside);
     RUN(test_eavesdropper);
     RUN(test_hostile_frames);
     RUN(test_keys_renewed_by_time);

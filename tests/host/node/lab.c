@@ -281,6 +281,8 @@ static void carry(struct lab_packet *p)
     if (random_below(&lab.random, 100) < lab.loss_percent || lab.transit_count == LAB_TRANSIT)
         return;
     p->due_ns = lab.now_ns + MS / 5 + random_below(&lab.random, lab.delay_ms * 1000 + 1) * 1000ull;
+    p->due_ns +=
+        larger(lab.machines[p->from].distance_ms, p->to < LAB_NODES ? lab.machines[p->to].distance_ms : 0) * MS;
     lab.transit[lab.transit_count++] = *p;
 }
 

@@ -45,6 +45,7 @@ struct machine {
     bool has_disk, genesis, log_attached, log_stuck, no_memory;
     bool log_away; /* a logstore that ended does not come back */
     bool no_address, no_carrier;
+    uint32_t distance_ms; /* every frame from or to it takes so much longer; of two ends, the greater counts */
     size_t memory;
     uint64_t snapshot_memory; /* a snapshot may be so large; 0: any */
     struct lab_block {        /* all that it has taken */

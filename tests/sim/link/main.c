@@ -1,8 +1,8 @@
 /* Sealed sessions simulated: the same lib/link and lib/seal as Shoal runs, on machines whose clocks differ, that stand
  * still, restart and lack memory, over a wire that belongs to an enemy, while the cluster's key is changed again and
- * again. A seed is a minute of that, and then a while in which the enemy only adds frames. docs/internals/links.md
- * lists the promises. The first seed that breaks one ends the run; its words and exit statuses are those of the
- * simulator of consensus (1: too little happened). */
+ * again. A seed is a minute of that, and then a while in which the enemy only adds frames. At last the wire's latency
+ * jumps. docs/internals/links.md lists the promises. The first seed that breaks one ends the run; its words and exit
+ * statuses are those of the simulator of consensus (1: too little happened). */
 #include <signal.h>
 #include <stdarg.h>
 #include <time.h>
@@ -16,6 +16,10 @@
 #define HEAL_MS 20000u /* until all have found each other */
 #define WORK_MS 2000u
 #define CALM_MS 10000u /* until all has arrived */
+
+#define FAR_MS    10000u /* with each latency */
+#define LATENCIES 2u
+#define BEAT_MS   100u
 
 struct tally total;
 
@@ -172,6 +176,40 @@ static void work_in_peace(void)
     must_hold_for_all(traffic_has_arrived, "something does not arrive");
 }
 
+static uint64_t resent_by(uint32_t node)
+{
+    struct link_statistics s;
+    link_statistics(net.nodes[node].l, &s);
+    return s.resent;
+}
+
+static void beat(uint32_t ms)
+{
+    const uint32_t before = count_changes();
+    for (uint32_t passed = 0; passed < ms; passed += BEAT_MS) {
+        traffic_beat(0, 1);
+        pass(BEAT_MS);
+        if (count_changes() != before)
+            fail(NOT_LIVE, "with a latency of %u ms, a session ends", net.latency_ms);
+    }
+}
+
+/* Whatever the latency was before, heartbeats keep up with the wire. Without loss, each is soon sent only once. */
+static void work_at_a_distance(void)
+{
+    net.latency_ms = below(SILENCE_MS / 4);
+    net.loss_percent = happens(500) ? below(6) : 0;
+    say("the latency is %u ms, and %u %% are lost", net.latency_ms, net.loss_percent);
+    beat(FAR_MS * 4 / 5);
+    const uint64_t before = resent_by(0);
+    beat(FAR_MS / 5);
+    const uint32_t trips = net.loss_percent ? 10 : 1, behind = traffic_beats_in_flight(0, 1);
+    if (behind > trips * (net.latency_ms / BEAT_MS + 1) + 1)
+        fail(NOT_LIVE, "with a latency of %u ms, %u heartbeats have not arrived", net.latency_ms, behind);
+    if (!net.loss_percent && resent_by(0) != before)
+        fail(NOT_LIVE, "with a latency of %u ms and no loss, fragments are still sent twice", net.latency_ms);
+}
+
 static void run_seed(uint64_t seed)
 {
     run.seed = seed;
@@ -180,6 +218,8 @@ static void run_seed(uint64_t seed)
     harm();
     heal();
     work_in_peace();
+    for (uint32_t i = 0; i < LATENCIES; i++)
+        work_at_a_distance();
     machines_end();
     network_stop();
     run.running = false;
@@ -200,7 +240,8 @@ static int report(uint64_t seeds, bool minimum)
     COUNTS(ROW)
     printf("%" PRIu64 " passed, %d failed; all found each other within %" PRIu64 " ms; %.0f times real time\n", seeds,
            failed, run.found_ms,
-           (double)seeds * (HARM_MS + HEAL_MS + WORK_MS + CALM_MS) / 1000 / ((double)clock() / CLOCKS_PER_SEC));
+           (double)seeds * (HARM_MS + HEAL_MS + WORK_MS + CALM_MS + LATENCIES * FAR_MS) / 1000 /
+               ((double)clock() / CLOCKS_PER_SEC));
     return failed;
 }
 

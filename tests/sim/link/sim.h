@@ -78,8 +78,10 @@ __attribute__((format(printf, 2, 3))) _Noreturn void fail(enum status status, co
 
 /* traffic.c: what was sent, and what may arrive */
 void traffic_begin(void);
-void traffic_forget(uint32_t node);             /* it restarted */
-void traffic_send(void);                        /* something, somewhere */
+void traffic_forget(uint32_t node);            /* it restarted */
+void traffic_send(void);                       /* something, somewhere */
+void traffic_beat(uint32_t from, uint32_t to); /* a short message, as a heartbeat is */
+uint32_t traffic_beats_in_flight(uint32_t from, uint32_t to);
 void traffic_check(uint32_t from, uint32_t to); /* of a session that stands on a node that is awake */
 bool traffic_has_arrived(uint32_t from, uint32_t to);
 

@@ -165,6 +165,18 @@ void traffic_send(void)
     link_send_datagram(n->l, n->peer[to], n->session[to], &h, sizeof(h));
 }
 
+void traffic_beat(uint32_t from, uint32_t to)
+{
+    send_message(from, to, LINK_RAFT, sizeof(struct head));
+}
+
+uint32_t traffic_beats_in_flight(uint32_t from, uint32_t to)
+{
+    const struct sender *s = sender_now(from, to);
+    const struct receiver *r = &receivers[to][from];
+    return s->next[LINK_RAFT] - (r->session == s->session ? r->next[LINK_RAFT] : 0);
+}
+
 /* Each of the two looks that find a stall may be late by a sleep that was too short to end the session. */
 void traffic_check(uint32_t from, uint32_t to)
 {

@@ -335,6 +335,7 @@ struct raft {
 
     /* reads */
     uint64_t read_context, read_request;
+    uint64_t leader_round_trip_ns;
     uint64_t regular_heartbeat_ns; /* heartbeat_due_ns when no read waits for a quorum */
     uint32_t read_count, read_done_count;
     struct raft_read_pending reads[RAFT_READS_MAX];
@@ -416,6 +417,8 @@ err_t raft_propose_conf(struct raft *r, const struct raft_conf_change *change, u
 /* Asks for a linearizable read; answered in update.reads with `token`, if need be after asking the leader.
  * E_NOT_DELIVERED: no leader is known. E_FULL: too many under way. */
 err_t raft_read(struct raft *r, uint64_t token);
+/* The measured round trip to the leader; 0 on the leader. A read waits for election_ns and two of these. */
+void raft_leader_round_trip(struct raft *r, uint64_t round_trip_ns);
 /* For a mount that gives this core up: takes out one of its own reads that will not be answered. False: there is none.
  */
 bool raft_read_abandon(struct raft *r, uint64_t *token_out);
