@@ -18,7 +18,7 @@ static void (*steps)(void);
 
 /* ---- the process ---- */
 
-static void run_mover(struct fs *unused)
+static void run_mover(struct fs *unused, void *argument)
 {
     steps();
     undo.has_ended = true;
@@ -42,7 +42,7 @@ void mover_start(void (*what)(void), struct undo_options options)
         mover.undo = SCHED_UNDO_NEVER;
     caller_mark = (struct task_mark){0};
     steps = what;
-    host_spawn(&the_fs, run_mover);
+    host_spawn(&the_fs, run_mover, NULL);
 }
 
 const char *mover_await(void)

@@ -50,24 +50,23 @@ err_t __wrap_os_serve(struct server *s)
         pause_for(1000 * SECOND);
 }
 
-static struct {
+static struct start {
     void (*task)(void *);
     void *argument;
 } starting[64];
-static uint32_t starts, started;
+static uint32_t starts;
 
-static void run_started(struct fs *fs)
+static void run_started(struct fs *fs, void *argument)
 {
-    const uint32_t i = started++;
-    starting[i].task(starting[i].argument);
+    const struct start *start = argument;
+    start->task(start->argument);
 }
 
 err_t task_start(void (*task)(void *), void *argument)
 {
     CHECK(starts < sizeof starting / sizeof *starting);
-    starting[starts].task = task;
-    starting[starts++].argument = argument;
-    host_spawn(&the_fs, run_started);
+    starting[starts] = (struct start){task, argument};
+    host_spawn(&the_fs, run_started, &starting[starts++]);
     return E_OK;
 }
 
@@ -87,10 +86,10 @@ static void start_process(uint32_t node)
 {
     extern char __start_server_bss[], __stop_server_bss[];
     clear_section(__start_server_bss, __stop_server_bss);
-    system_object = starts = started = 0;
+    system_object = starts = 0;
     served = NULL;
     served_fs = on(node);
-    host_spawn(&the_fs, run_main);
+    spawn(&the_fs, run_main);
     while (!served)
         pause_for(MILLISECOND);
 }

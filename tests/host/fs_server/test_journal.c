@@ -400,7 +400,7 @@ static void test_a_lock_that_the_task_has_used_must_be_free(void)
     open_other("/mutex", OPEN_READ);
     OK(lock_whole(&other, FILE_LOCK_EXCLUSIVE, LOCK_TRY));
     CHECK_STRING(take_back(), "another program has /data/mutex locked");
-    host_spawn(on(3), close_other_soon);
+    spawn(on(3), close_other_soon);
     CHECK_STRING(take_back(), "");
     check_text(OLD, "old");
 }
@@ -678,7 +678,7 @@ static void test_a_busy_directory_costs_no_more_records(void)
 {
     begin();
     is_creating = true;
-    host_spawn(on(3), create_beside);
+    spawn(on(3), create_beside);
     for (char path[] = "/data/a"; path[6] <= 'z'; path[6]++)
         OK(put(path, OPEN_CREATE, "own"));
     CHECK(attributes_of("/data" JOURNALS "/1" CHANGES_SUFFIX).bytes < 27 * 80);

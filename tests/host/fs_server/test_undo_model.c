@@ -440,8 +440,8 @@ static void run_until_loss(void)
     others_run = company == BESIDE;
     has_others_stopped = !others_run;
     if (others_run)
-        host_spawn(NULL, neighbour);
-    host_spawn(on(home), task);
+        spawn(NULL, neighbour);
+    spawn(on(home), task);
     /* Others' steps are not cut in half, or the model would not know their outcome. */
     uint64_t cut_at = DEADLINE_NEVER;
     if (company != SHARING)

@@ -169,7 +169,7 @@ static void race(struct fs *fs)
 static void limit_all_nodes(void)
 {
     for (racers = 0; racers < world.count; racers++)
-        host_spawn(on(racers + 1), race);
+        spawn(on(racers + 1), race);
     while (racers)
         pause_for(SECOND);
     const uint64_t bytes = (uint64_t)usage_of(on(1), ALICE).amounts[QUOTA_BYTES];
@@ -210,7 +210,7 @@ static void prolong_counting(uint64_t duration)
 {
     counting_ends_at = host_now() + duration;
     for (uint32_t node = 1; node <= world.count; node++)
-        host_spawn(on(node), restart_counting);
+        spawn(on(node), restart_counting);
 }
 
 static void limit_after_a_restart(void)

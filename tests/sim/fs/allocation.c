@@ -45,7 +45,7 @@ static void write_beside_allocations(void)
     writer.flags |= OPEN_DIRECT;
     reader.flags |= OPEN_DIRECT;
     for (allocators = 0; allocators < 2; allocators++)
-        host_spawn(on(1 + allocators), allocate_all);
+        spawn(on(1 + allocators), allocate_all);
     for (int pass = 0; pass < 2; pass++) {
         for (uint64_t block = 1; block <= BLOCKS; block++) {
             if (!pass)

@@ -347,7 +347,7 @@ static void pass_through_fault(void)
     else if (kind == 4)
         world.nodes[node].drained ^= true;
     else
-        host_spawn(on(node), sweep_all);
+        spawn(on(node), sweep_all);
     pause_for(below(below(6) ? SECOND / 2 : 2 * PATIENCE));
     world.loss_percent = world.delay_percent = world.nodes[node].disk.flushes_until_cut = 0;
     isolate(node, false);
@@ -366,7 +366,7 @@ static void run_under_faults(err_t (*run)(struct fs *))
         if (is_last)
             await_health(on(1));
         client.server = on(1 + (uint32_t)below(world.count));
-        host_spawn(client.server, client_task);
+        spawn(client.server, client_task);
         while (client.server && on(machine_of(client.server->node)) == client.server) {
             pause_for(below(SECOND / 10));
             if (faults) {

@@ -181,7 +181,7 @@ static void program_task(struct fs *fs)
 static void start_programs(uint32_t node)
 {
     for (programs[node] = 0; programs[node] < PROGRAMS_PER_NODE; programs[node]++)
-        host_spawn(on(node), program_task);
+        spawn(on(node), program_task);
 }
 
 static void end_programs(void)
@@ -306,7 +306,7 @@ void scenario_bad_links(void)
     world.keeps_order = below(2);
     world.level = below(4) ? TABLES_LEVEL_NOW : LEVEL_WRITE_TERMS - 1;
     start_cluster(3 + (uint32_t)below(3), 64 << 20, false);
-    host_spawn(NULL, raft_task);
+    spawn(NULL, raft_task);
     OK(make_directory(on(1), "d"));
     for (size_t i = 0; i < sizeof shared / sizeof *shared; i++)
         OK(write_file(on(1 + (uint32_t)below(world.count)), shared[i], 0, NO_BYTES));
@@ -316,7 +316,7 @@ void scenario_bad_links(void)
     for (uint32_t i = 0; i < FAULTS; i++) {
         pause_for(below(25 * SECOND));
         faults_running++;
-        host_spawn(NULL, fault_task);
+        spawn(NULL, fault_task);
     }
     while (faults_running)
         pause_for(SECOND);
@@ -324,6 +324,6 @@ void scenario_bad_links(void)
     pause_for(2 * PATIENCE); /* for the last frames, and for each node to learn of a lost lease */
     run_calmly();
     programs[1] = 1;
-    host_spawn(on(1), final_task);
+    spawn(on(1), final_task);
     end_programs();
 }

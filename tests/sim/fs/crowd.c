@@ -48,7 +48,7 @@ static void write_part(struct fs *fs)
 static void run_on_all(void (*task)(struct fs *))
 {
     for (uint32_t node = 1; node <= world.count; node++, running++)
-        host_spawn(on(node), task);
+        spawn(on(node), task);
     while (running)
         pause_for(SECOND / 10);
 }

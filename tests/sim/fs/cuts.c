@@ -64,7 +64,7 @@ void scenario_power_cuts(void)
         world.nodes[1].disk.flushes_until_cut = 1 + (uint32_t)below(round % 2 ? 6 : 50);
         if (round % 2) /* the cut comes while it mounts */
             power_on(1);
-        host_spawn(on(1), round % 2 ? reader_task : writer_task);
+        spawn(on(1), round % 2 ? reader_task : writer_task);
         while (on(1))
             pause_for(SECOND / 10);
         if (round % 2) {

@@ -658,7 +658,7 @@ void scenario_check_across_epochs(void)
 {
     start_with_samples(3);
     epochs_left = 30;
-    host_spawn(on(2), raise_epochs);
+    spawn(on(2), raise_epochs);
     while (epochs_left)
         expect_all_copies();
     await_health(on(1));

@@ -215,9 +215,9 @@ static void start_clients(uint32_t node)
 {
     clients[node] = 2 + has_quotas;
     if (has_quotas)
-        host_spawn(on(node), quota_client);
-    host_spawn(on(node), takes_snapshots ? snapshot_client : register_client);
-    host_spawn(on(node), file_client);
+        spawn(on(node), quota_client);
+    spawn(on(node), takes_snapshots ? snapshot_client : register_client);
+    spawn(on(node), file_client);
 }
 
 static bool has_several_disks;
@@ -329,7 +329,7 @@ static void inject_fault(void)
         some_disk(node)->stalled = true;
     } else if (kind == 13 && has_several_disks && on(1) && ordeal != NEARLY_FULL) {
         drained_node = node;
-        host_spawn(on(1), drain_task);
+        spawn(on(1), drain_task);
     } else if (kind >= 18) {
         pause_node(node, below(8 * SECOND));
     } else if (kind <= 5) {

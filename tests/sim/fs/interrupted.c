@@ -48,7 +48,7 @@ static uint64_t leave_entry_alone(uint32_t number)
 {
     snprintf(current.text, sizeof current.text, "%0200u", number);
     world.nodes[1].disk.broken = true;
-    host_spawn(on(1), create_task);
+    spawn(on(1), create_task);
     while (!world.lost_object)
         pause_for(SECOND / 10);
     pause_for(2 * RPC_PATIENCE);
@@ -176,7 +176,7 @@ static void rename_beside_release_2(void)
     for (moved = 1000; moved < 1010; moved++) {
         OK(write_file(on(1), numbered("from", moved).text, 0, pattern(moved, 100)));
         next_record = on(1)->transactions.spare ? on(1)->transactions.spare->id : on(1)->ids.next;
-        host_spawn(on(2), recover_as_release_2);
+        spawn(on(2), recover_as_release_2);
         rename_task(on(1));
         pause_for(SECOND / 8);
         EXPECT(acknowledged);
@@ -197,7 +197,7 @@ void scenario_interrupted_renames(void)
     for (moved = 0; moved < ROUNDS; moved++) {
         OK(write_file(on(1), numbered("from", moved).text, 0, pattern(moved, 100)));
         acknowledged = false;
-        host_spawn(on(1), rename_task);
+        spawn(on(1), rename_task);
         pause_for(below(below(2) ? 80 * MILLISECOND : SECOND));
         if (below(2))
             restart_node_1();

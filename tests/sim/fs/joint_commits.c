@@ -89,7 +89,7 @@ static void start_offer(uint32_t node, uint32_t expected, uint64_t offset, struc
     OK(opener_write(&openers[node], offset, data, origin));
     openers[node].file->nodes = (struct gathering){expected, expected, HEDGE_DELAY};
     syncs_running++;
-    host_spawn(on(node), sync_task);
+    spawn(on(node), sync_task);
 }
 
 static void await_syncs(void)

@@ -89,7 +89,7 @@ static void writer_task(struct fs *fs)
 static void start_writers(uint32_t node)
 {
     for (uint32_t i = 0; i < WRITERS_PER_NODE; i++)
-        host_spawn(on(node), writer_task);
+        spawn(on(node), writer_task);
 }
 
 /* Half of the faults hit the node that combines. */

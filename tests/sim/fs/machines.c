@@ -163,7 +163,7 @@ void power_on(uint32_t node)
     if (world.stops_clocks)
         on(node)->started_at -= world.nodes[node].paused_time;
     host_log(on(node), "power on");
-    host_spawn(on(node), join_task);
+    spawn(on(node), join_task);
 }
 
 void power_off(uint32_t node)
@@ -193,7 +193,7 @@ static void power_cut_task(struct fs *unused)
 void cut_power_soon(uint32_t node)
 {
     world.nodes[node].doomed = true;
-    host_spawn(NULL, power_cut_task);
+    spawn(NULL, power_cut_task);
 }
 
 void isolate(uint32_t node, bool isolated)
@@ -206,7 +206,7 @@ void isolate(uint32_t node, bool isolated)
 void start_cluster(uint32_t nodes, uint64_t disk_bytes, bool in_memory)
 {
     world.count = nodes;
-    host_spawn(NULL, network_task);
+    spawn(NULL, network_task);
     for (uint32_t node = 1; node <= nodes; node++) {
         world.nodes[node].disk = (struct disk){.bytes = disk_bytes, .in_memory = in_memory};
         blank_disk(node);

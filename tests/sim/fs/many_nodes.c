@@ -78,7 +78,7 @@ static void remove_own(struct fs *fs)
 static void run_on_every(uint32_t stride, uint32_t first, void (*task)(struct fs *))
 {
     for (uint32_t node = first; node <= world.count; node += stride, running++)
-        host_spawn(on(node), task);
+        spawn(on(node), task);
     while (running)
         pause_for(SECOND / 10);
 }

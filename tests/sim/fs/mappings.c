@@ -123,7 +123,7 @@ static void mix_stores_and_writes(void)
             expect_file(on(1), "file", (struct slice){model, size});
         } else if (action > 8 && !is_syncing) {
             is_syncing = true;
-            host_spawn(on(1), sync_once);
+            spawn(on(1), sync_once);
         }
         pause_for(below(below(20) ? 5 * MILLISECOND : 8 * SECOND));
     }
@@ -150,7 +150,7 @@ static void store_around_a_racing_write(void)
     OK(map_store(&view, 0, TEXT("s\0s")));
     world.delay_of = delay_the_commit;
     is_syncing = true;
-    host_spawn(on(1), sync_once);
+    spawn(on(1), sync_once);
     while (!file.file->counts.changed)
         pause_for(MILLISECOND);
     OK(opener_write(&other, 1, TEXT("w"), NO_ORIGIN));

@@ -63,7 +63,7 @@ static void writer_task(struct fs *unused)
 
 static void cut_power_under_writes(void)
 {
-    host_spawn(on(node), writer_task);
+    spawn(on(node), writer_task);
     pause_for(below(100 * MILLISECOND));
     reboot();
 }

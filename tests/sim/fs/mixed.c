@@ -20,7 +20,7 @@ struct mixed mixed;
 static void start_client(uint32_t node, void (*client)(struct fs *))
 {
     mixed.clients[node]++;
-    host_spawn(on(node), client);
+    spawn(on(node), client);
 }
 
 static void start_clients(uint32_t node)

@@ -26,7 +26,7 @@ static void open_during_renames(void)
     OK(write_file(on(1), "secret", 0, pattern(1, 100)));
     OK(path_change(on(1), ADMIN, "secret", CHANGE_MODE, &(struct file_attributes){.mode = 0600}));
     racing = true;
-    host_spawn(on(1), swap_names);
+    spawn(on(1), swap_names);
     for (uint32_t i = 0; i < 300; i++) {
         struct opener o;
         pause_for(below(2 * MILLISECOND)); /* a leased lookup takes no time */
@@ -50,7 +50,7 @@ static void change_during_renames(void)
     const struct caller user = {.user = USER};
     uint32_t changed = 0, refused = 0;
     racing = true;
-    host_spawn(on(1), swap_names);
+    spawn(on(1), swap_names);
     for (uint32_t i = 0; i < 300; i++) {
         struct opener o;
         struct fs *fs = on(1 + i % 2);
@@ -142,7 +142,7 @@ static void count_flushes_of_array(void)
     OK(make_directory(on(1), "array"));
     flushes_each(1);
     for (uint32_t node = 1; node <= world.count; node++)
-        host_spawn(on(node), run_elements);
+        spawn(on(node), run_elements);
     while (ended_elements < ELEMENTS)
         pause_for(SECOND);
     const double each = flushes_each(ELEMENTS);

@@ -162,8 +162,8 @@ static void start_pollers(void)
 {
     is_polling = true;
     polls = 0;
-    host_spawn(on(2), poll_task);
-    host_spawn(on(READER), poll_task);
+    spawn(on(2), poll_task);
+    spawn(on(READER), poll_task);
     while (pollers < 2)
         pause_for(MILLISECOND);
 }

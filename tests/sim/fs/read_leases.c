@@ -181,7 +181,7 @@ static void check_overtaken_grant(uint32_t writer)
 {
     begin_case();
     delays[RPC_REPLY] = QUICK;
-    host_spawn(on(HOLDER), look_task);
+    spawn(on(HOLDER), look_task);
     pause_for(10 * MILLISECOND);
     delays[RPC_REPLY] = 0;
     increment(writer, watched);
@@ -194,7 +194,7 @@ static void check_own_change(bool reads_meanwhile)
 {
     begin_with_leases();
     delays[RPC_ACCEPT] = QUICK;
-    host_spawn(on(HOLDER), increment_task);
+    spawn(on(HOLDER), increment_task);
     pause_for(QUICK / 2);
     EXPECT(!reads_meanwhile || look(watched) == 1);
     delays[RPC_REPLY] = SECOND;

@@ -49,7 +49,7 @@ static void begin_other_question(void)
     pause_for(SECOND);
     memset(questions, 0, sizeof questions);
     is_done = false;
-    host_spawn(on(OTHER_ASKER), ask_about_first);
+    spawn(on(OTHER_ASKER), ask_about_first);
 }
 
 static bool end_other_question(void)
@@ -80,8 +80,8 @@ static void questions_share_a_round(void)
     EXPECT(!is_open(on(ASKER), inodes[0])); /* the next round must wait */
     memset(questions, 0, sizeof questions);
     is_done = false;
-    host_spawn(on(OTHER_ASKER), ask_about_first);
-    host_spawn(on(BYSTANDER), recall_kept_state);
+    spawn(on(OTHER_ASKER), ask_about_first);
+    spawn(on(BYSTANDER), recall_kept_state);
     EXPECT(is_open(on(ASKER), inodes[1]) && !end_other_question());
     EXPECT(questions[HOLDER] == 1 && questions[BYSTANDER] == 1);
     OK(opener_close(&o));
@@ -161,7 +161,7 @@ static void servers_take_turns(void)
     power_off(other);
     for (uint32_t node = 1; node <= MACHINES_MAX; node++)
         if (node != other)
-            host_spawn(on(node), stand_in_queue);
+            spawn(on(node), stand_in_queue);
     pause_for(MACHINES_MAX * FRONT_TERM);
     EXPECT(served == MACHINES_MAX - 1);
     power_on(other);

@@ -172,8 +172,8 @@ void scenario_collection(void)
 
     for (size_t i = 0; i < sizeof directories / sizeof *directories; i++)
         OK(make_directory(on(1 + i % 2), directories[i]));
-    host_spawn(on(1), move_one_into_the_other); /* a cycle would remain as garbage */
-    host_spawn(on(2), move_one_into_the_other);
+    spawn(on(1), move_one_into_the_other); /* a cycle would remain as garbage */
+    spawn(on(2), move_one_into_the_other);
     await_health(on(1));
     expect_no_garbage(on(1), 0);
 }

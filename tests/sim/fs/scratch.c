@@ -250,7 +250,7 @@ static uint64_t for_all_at_once(void (*task)(struct fs *))
 {
     disk_in(1, 0)->most_bytes_in_flight = next_block = finished = 0;
     for (size_t block = 0; block < block_count(); block++)
-        host_spawn(on(1), task);
+        spawn(on(1), task);
     while (finished < block_count())
         pause_for(MILLISECOND);
     return disk_in(1, 0)->most_bytes_in_flight;

@@ -107,7 +107,7 @@ static uint64_t run_job(size_t part_bytes, enum style style, bool is_shared)
     await_health(on(1));
     const uint64_t began = host_now();
     for (uint32_t rank = 0; rank < job.ranks; rank++)
-        host_spawn(on(1 + rank % world.count), rank_task);
+        spawn(on(1 + rank % world.count), rank_task);
     while (job.ended < job.ranks)
         pause_for(MILLISECOND);
     const uint64_t taken = host_now() - began;

@@ -136,6 +136,7 @@ void expect_error(err_t actual, err_t expected, const char *file, int line);
 
 /* tasks.c */
 void run_tasks(uint64_t seed, void (*first)(struct fs *));
+void spawn(struct fs *fs, void (*task)(struct fs *)); /* as host_spawn, for a task that needs no argument */
 void end_tasks_of(const struct fs *fs);
 /* Its tasks and its monotonic clock stop, and messages to it wait. */
 void pause_node(uint32_t node, uint64_t duration);

@@ -189,7 +189,7 @@ static void rename_across_cuts(void)
     OK(write_file(on(1), "a/f", 0, NO_BYTES));
     is_renaming = true;
     world.delay_percent = 5;
-    host_spawn(on(3), rename_task);
+    spawn(on(3), rename_task);
     for (int i = 0; i < 60; i++) {
         pause_for(below(SECOND / 10));
         const uint32_t epoch = take_snapshot(on(1), "s").epoch;
@@ -215,7 +215,7 @@ static void ignore_a_half_finished_write(void)
     OK(write_file(on(1), "half", 0, pattern(1, 100)));
     OK(opener_open(on(1), "half", OPEN_WRITE, 0, NO_FENCE, &late));
     world.lost_object = late.file->id;
-    host_spawn(on(1), write_late_task);
+    spawn(on(1), write_late_task);
     pause_for(SECOND);
     power_off(1);
     world.lost_object = 0;
@@ -233,7 +233,7 @@ static void finish_a_write_after_the_cut(void)
     OK(write_file(on(1), "slow", 0, pattern(1, 100)));
     OK(opener_open(on(1), "slow", OPEN_WRITE, 0, NO_FENCE, &late));
     isolate(1, true);
-    host_spawn(on(1), write_late_task);
+    spawn(on(1), write_late_task);
     take_snapshot(on(2), "t");
     expect_file(on(2), ".snapshots/t/slow", pattern(1, 100));
     isolate(1, false);
@@ -249,7 +249,7 @@ static void create_task(struct fs *fs)
 
 static void outlive_the_creator(void)
 {
-    host_spawn(on(1), create_task);
+    spawn(on(1), create_task);
     while (!on(2)->roster->snapshots.pending)
         pause_for(MILLISECOND / 20);
     power_off(1);

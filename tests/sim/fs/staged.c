@@ -79,7 +79,7 @@ static void lose_the_commit(void)
     late_id = record;
     lateness = DEADLINE_NEVER;
     for (uint64_t tasks = below(3); tasks; tasks--)
-        host_spawn(on(WRITER), change_task);
+        spawn(on(WRITER), change_task);
     pause_for(below(2 * SECOND));
     restart_writer();
     expect_and_remove(true);
@@ -99,7 +99,7 @@ static void delay_an_intent(void)
     const bool dies = below(2);
     lateness = dies && below(2) ? DEADLINE_NEVER : below(RPC_PATIENCE - SECOND);
     outcome = E_AGAIN;
-    host_spawn(on(WRITER), rename_task);
+    spawn(on(WRITER), rename_task);
     pause_for(SECOND / 2);
     if (dies)
         restart_writer();

@@ -12,7 +12,8 @@
 
 struct task {
     struct fs *fs;
-    void (*run)(struct fs *);
+    task_function *run;
+    void *argument;
     ucontext_t start;
     void *resume[5]; /* of __builtin_setjmp */
     bool started;
@@ -223,18 +224,28 @@ static void run_next_task(void)
 
 static void task_entry(void)
 {
-    current->run(current->fs);
+    current->run(current->fs, current->argument);
     run_next_task();
 }
 
-void host_spawn(struct fs *fs, void (*run)(struct fs *))
+void host_spawn(struct fs *fs, task_function *run, void *argument)
 {
     struct task *task = malloc(sizeof *task); /* never freed, so no part of the servers' heap */
-    *task = (struct task){.fs = fs, .run = run};
+    *task = (struct task){.fs = fs, .run = run, .argument = argument};
     getcontext(&task->start);
     task->start.uc_stack = (stack_t){.ss_sp = malloc(STACK_BYTES), .ss_size = STACK_BYTES};
     makecontext(&task->start, task_entry, 0);
     add_sleeper(task, NULL, now);
+}
+
+static void run_plain(struct fs *fs, void *task)
+{
+    ((void (*)(struct fs *))task)(fs);
+}
+
+void spawn(struct fs *fs, void (*task)(struct fs *))
+{
+    host_spawn(fs, run_plain, (void *)task);
 }
 
 void host_wait(struct event *event, uint64_t deadline)
@@ -283,6 +294,6 @@ void run_tasks(uint64_t seed, void (*first)(struct fs *))
     static struct task outside;
     random_state = seed << 40;
     current = &outside;
-    host_spawn(NULL, first);
+    spawn(NULL, first);
     run_next_task();
 }

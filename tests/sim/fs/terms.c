@@ -183,7 +183,7 @@ static void late_permit_loses_no_write(void)
 {
     begin_case(1);
     answer_delay = PATIENCE - SECOND;
-    host_spawn(on(2), write_task);
+    spawn(on(2), write_task);
     pause_for(SECOND);
     cut_link(1, 3, true);
     sync_on(3, 0, "other");
@@ -217,7 +217,7 @@ static void busy_writer_is_awaited(void)
 {
     begin_case(1);
     write_on(2, 0, "older");
-    host_spawn(on(2), busy_task);
+    spawn(on(2), busy_task);
     sync_on(3, 0, "new");
     end_case("newer");
 }

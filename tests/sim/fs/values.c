@@ -108,7 +108,7 @@ static void appends_know_their_offsets(bool syncs_first)
         for (uint32_t node = 1; node <= NODES; node++)
             append(&appenders[node], records[node]);
         for (; syncs_first && syncs_running < NODES; syncs_running++)
-            host_spawn(on(1 + syncs_running), sync_task);
+            spawn(on(1 + syncs_running), sync_task);
         while (syncs_running)
             pause_for(MILLISECOND);
         for (uint32_t node = 1; node <= NODES; node++)
@@ -163,7 +163,7 @@ static void link_count_survives_lost_node(uint32_t accepts)
     OK(path_link(on(1), "file", "second"));
     accepts_left = accepts;
     world.delay_of = cut_power_after_accepts;
-    host_spawn(on(2), remove_task);
+    spawn(on(2), remove_task);
     pause_for(SECOND);
     world.delay_of = NULL;
     const bool is_removed = path_describe(on(1), "second", &(struct file_attributes){0}) == E_NO_ENTRY;
@@ -234,7 +234,7 @@ static void open_races_with_removal(uint64_t head_start)
     pause_for(PATIENCE);
     world.delay_of = delay_answers_to_reader;
     is_opening = true;
-    host_spawn(on(2), open_task);
+    spawn(on(2), open_task);
     pause_for(head_start);
     OK(path_remove(on(3), "file", false));
     while (is_opening)
@@ -303,7 +303,7 @@ static void removed_files_make_room_on_other_nodes(void)
     OK(write_as(on(2), OWNER_ACCOUNT_FIRST, "home/file", 0, bytes));
 
     is_removing = true;
-    host_spawn(on(1), keep_removing);
+    spawn(on(1), keep_removing);
     const uint64_t began_at = host_now();
     EXPECT_ERROR(write_as(on(2), OWNER_ACCOUNT_FIRST, "home/more", 0, bytes), E_QUOTA);
     EXPECT(host_now() - began_at < PATIENCE / 2); /* later removals are not awaited */

@@ -259,7 +259,7 @@ static void pollers_leave_writes_buffered(void)
     begin_case();
     is_polled = true;
     for (pollers = 0; pollers < 2; pollers++)
-        host_spawn(on(3 + pollers), poll_task);
+        spawn(on(3 + pollers), poll_task);
     const uint32_t batches = openers[2].file->batches;
     for (uint32_t i = 0; i < WRITES; i++) {
         write_on(2, i, "x");
@@ -284,7 +284,7 @@ static void recall_overtakes_permit(void)
 {
     begin_case();
     answer_delay = SECOND / 2;
-    host_spawn(on(2), write_older_task);
+    spawn(on(2), write_older_task);
     while (!permit_call || answer_delay)
         pause_for(MILLISECOND);
     write_on(3, 0, "other");

@@ -32,21 +32,21 @@ void fs_init(struct fs *fs, uint32_t node, const char *domain)
 
 void fs_start_tasks(struct fs *fs)
 {
-    host_spawn(fs, lease_task);
-    host_spawn(fs, manager_task);
+    host_spawn(fs, lease_task, NULL);
+    host_spawn(fs, manager_task, NULL);
     EACH_DRIVE (drive, fs) {
-        drive_spawn(drive, sweep_task);
+        host_spawn(fs, sweep_task, drive);
     }
-    host_spawn(fs, reaper_task);
-    host_spawn(fs, write_back_task);
+    host_spawn(fs, reaper_task, NULL);
+    host_spawn(fs, write_back_task, NULL);
 }
 
 /* A file system that has never had a snapshot does without their tasks. */
 void fs_release_versions(struct fs *fs)
 {
     if (!fs->snapshots.has_tasks) {
-        host_spawn(fs, release_task);
-        host_spawn(fs, schedule_task);
+        host_spawn(fs, release_task, NULL);
+        host_spawn(fs, schedule_task, NULL);
     }
     fs->snapshots.has_tasks = fs->snapshots.has_garbage = true;
     host_wake(&fs->snapshots.changed);

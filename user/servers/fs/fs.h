@@ -75,7 +75,7 @@ struct fs {
 
     /* See quorum/relay.c. */
     struct {
-        struct queue to_forward, to_merge;
+        struct queue to_merge;
         uint32_t forwards, rounds; /* tasks */
         bool is_gathering;         /* the newest round has yet to take its questions */
         uint64_t next_round_at;
@@ -89,7 +89,6 @@ struct fs {
 
     struct drive drives[DRIVES_MAX];
     uint32_t drive_count;
-    struct array starting; /* see drive_spawn */
 
     struct {
         uint64_t round;
@@ -121,7 +120,7 @@ struct fs {
         uint32_t recalls;    /* of the permits for any file */
         struct queue probes; /* see files/order/permits.h */
         bool is_answering_probes;
-        struct permit_table *permit_tables[PERMIT_BUCKETS], *tables_without_task;
+        struct permit_table *permit_tables[PERMIT_BUCKETS];
         uint64_t tidy_at; /* those tables, or later. DEADLINE_NEVER: a task is doing it */
         struct {
             bool have_ended;    /* see rule 5 in files/order/terms.h */

@@ -69,7 +69,8 @@ void host_log_at(struct fs *fs, enum log_severity severity, const char *format, 
 #define host_log_warning(fs, ...) host_log_at(fs, LOG_SEVERITY_WARNING, __VA_ARGS__)
 #define host_log_error(fs, ...)   host_log_at(fs, LOG_SEVERITY_ERROR, __VA_ARGS__)
 
-void host_spawn(struct fs *fs, void (*task)(struct fs *));
+typedef void task_function(struct fs *fs, void *argument);
+void host_spawn(struct fs *fs, task_function *task, void *argument);
 /* Blocks; may return early. */
 void host_wait(struct event *event, uint64_t deadline);
 void host_wake(struct event *event);

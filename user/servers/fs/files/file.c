@@ -240,7 +240,7 @@ static bool has_work(const struct fs *fs)
     return file != NULL;
 }
 
-void write_back_task(struct fs *fs)
+void write_back_task(struct fs *fs, void *unused)
 {
     for (;;) {
         while (!has_work(fs))

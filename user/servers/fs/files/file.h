@@ -141,7 +141,7 @@ err_t file_swap(struct file *file, const struct inode *next, struct terms terms)
 err_t file_read_range(struct file *file, uint64_t offset, void *to, size_t bytes);
 /* Takes the mutex of each open file for the visit, and skips those that are busy. */
 void files_visit_idle(struct fs *fs, void (*visit)(struct file *));
-void write_back_task(struct fs *fs);
+void write_back_task(struct fs *fs, void *unused);
 /* Takes each file's mutex. Unless `task` is 0, only the files that it has written. */
 err_t files_commit_all(struct fs *fs, uint64_t task);
 

@@ -27,7 +27,7 @@ struct superseded {
     bool is_shallow; /* the chunks below it stay */
 };
 
-void reaper_task(struct fs *fs);
+void reaper_task(struct fs *fs, void *unused);
 void reaper_add(struct fs *fs, struct garbage garbage);
 /* `written` is the inode after the commit. */
 void reaper_add_superseded(struct fs *fs, const struct value *written, struct superseded chunk, bool may_be_kept);
@@ -55,7 +55,7 @@ err_t collect_chunk(struct fs *fs, const struct chunk_header *chunk, struct owne
 
 /* ---- sweep.c, visit.c, recall.c: repair the objects of the local store ---- */
 
-void sweep_task(struct drive *drive);
+void sweep_task(struct fs *fs, void *drive);
 void sweep_request(struct fs *fs, enum sweep_kind kind);
 void sweep_request_in(struct drive *drive, enum sweep_kind kind);
 void sweep_serve(struct fs *fs, const struct rpc_header *request);
@@ -133,11 +133,11 @@ err_t departure_find_kept(struct fs *fs, struct array *survey);
 
 /* ---- upgrade.c ---- */
 
-void upgrade_task(struct drive *drive); /* ends once its store has format 2 */
+void upgrade_task(struct fs *fs, void *drive); /* ends once its store has format 2 */
 
 /* ---- manager.c ---- */
 
-void manager_task(struct fs *fs);
+void manager_task(struct fs *fs, void *unused);
 void manager_request_review(struct fs *fs);
 void manager_tell(struct fs *fs);                /* a disk was added or drained, so the leading manager should look */
 void manager_hear(struct fs *fs, uint32_t node); /* RPC_SWEEP with FS_IDLE */

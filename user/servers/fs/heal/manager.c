@@ -364,7 +364,7 @@ static void tick_as_client(struct manager *m)
         fs->manager.has_news = true;
 }
 
-void manager_task(struct fs *fs)
+void manager_task(struct fs *fs, void *unused)
 {
     struct manager m = {.fs = fs};
     for (;;) {

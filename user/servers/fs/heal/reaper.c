@@ -413,7 +413,7 @@ static void await_end_of_series(struct fs *fs)
     fs->reaper.is_urgent = false;
 }
 
-void reaper_task(struct fs *fs)
+void reaper_task(struct fs *fs, void *unused)
 {
     struct array still_open = {0}, still_kept = {0};
     for (;;) {

@@ -243,8 +243,9 @@ static void ask_for_audits(struct fs *fs)
     }
 }
 
-void sweep_task(struct drive *drive)
+void sweep_task(struct fs *fs, void *argument)
 {
+    struct drive *drive = argument;
     struct schedule plan = {.drive = drive, .retry_delay = SWEEP_RETRY_DELAY, .audit = audit_plan(drive)};
     for (;;) {
         if (drive->sweep.wanted || host_now() >= plan.repair_at) {

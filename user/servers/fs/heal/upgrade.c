@@ -39,9 +39,9 @@ static bool others_are_up(struct drive *drive, uint32_t *awaited)
     return is_known && !absent;
 }
 
-void upgrade_task(struct drive *drive)
+void upgrade_task(struct fs *fs, void *argument)
 {
-    struct fs *fs = drive->fs;
+    struct drive *drive = argument;
     const struct store *s = drive->replica.store;
     struct lock_name name = fs_lock_name("convert", 0, 0);
     uint32_t awaited = 0;

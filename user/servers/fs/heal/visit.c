@@ -119,8 +119,9 @@ static void visit_registers(struct sweep *s, struct slice *left)
     }
 }
 
-static void worker_task(struct drive *drive)
+static void worker_task(struct fs *fs, void *argument)
 {
+    struct drive *drive = argument;
     for (struct crew *crew = drive->sweep.crew;; host_wait(&crew->work, DEADLINE_NEVER)) {
         crew->busy++;
         visit_registers(crew->sweep, &crew->left);
@@ -136,7 +137,7 @@ static void share_registers(struct sweep *s, struct slice listed)
     if (!crew)
         crew = s->drive->sweep.crew = allocate(sizeof *crew);
     for (; crew->workers < smaller(most, listed.bytes / sizeof(struct listed) - 1); crew->workers++)
-        drive_spawn(s->drive, worker_task);
+        host_spawn(s->fs, worker_task, s->drive);
     ASSERT(!crew->busy); /* no worker still uses the previous batch */
     crew->sweep = s;
     crew->left = listed;
@@ -258,7 +259,7 @@ static void mend(struct fs *fs, struct noted noted)
     value_drop(value);
 }
 
-static void mend_task(struct fs *fs)
+static void mend_task(struct fs *fs, void *unused)
 {
     for (;; pause_for(SECOND / 4)) {
         while (!fs->mender.noted.bytes)
@@ -280,7 +281,7 @@ void sweep_note_damage(struct fs *fs, uint32_t table, uint64_t id)
     if (fs->mender.noted.bytes < NOTED_MAX * sizeof noted)
         array_add(&fs->mender.noted, SLICE_OF(noted));
     if (!fs->mender.mends)
-        host_spawn(fs, mend_task);
+        host_spawn(fs, mend_task, NULL);
     fs->mender.mends = true;
     host_wake(&fs->mender.damage);
 }

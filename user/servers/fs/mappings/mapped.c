@@ -643,7 +643,7 @@ static void tend(struct file *file)
 }
 
 /* The stores of a file can take long to commit, and must not delay write_back_task. */
-static void tend_task(struct fs *fs)
+static void tend_task(struct fs *fs, void *unused)
 {
     while (fs->files.mappings) {
         pause_for(SECOND);
@@ -668,7 +668,7 @@ static void follow(struct file *file)
     mutex_unlock(&file->mutex);
 }
 
-static void follow_task(struct fs *fs)
+static void follow_task(struct fs *fs, void *unused)
 {
     while (fs->files.mappings) {
         pause_for(FOLLOW_PERIOD);
@@ -704,9 +704,9 @@ static err_t attach(struct file *file, struct mapping m)
     file->refs++;
     fs->files.mappings++;
     if (!fs->files.is_tending)
-        host_spawn(fs, tend_task);
+        host_spawn(fs, tend_task, NULL);
     if (!fs->files.is_following)
-        host_spawn(fs, follow_task);
+        host_spawn(fs, follow_task, NULL);
     fs->files.is_tending = fs->files.is_following = true;
     return E_OK;
 }

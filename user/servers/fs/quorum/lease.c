@@ -54,7 +54,7 @@ static err_t request_lock(struct fs *fs, struct grant *grant)
     return err;
 }
 
-void lease_task(struct fs *fs)
+void lease_task(struct fs *fs, void *unused)
 {
     for (bool was_full = false;;) {
         struct grant grant;

@@ -10,7 +10,7 @@
 #include "fs.h"
 
 /* Holds the cluster lock that stands for this node's lease. */
-void lease_task(struct fs *fs);
+void lease_task(struct fs *fs, void *unused);
 /* Asks the lock service. E_IO: the lease of this generation has ended, or cannot be confirmed by the deadline. */
 err_t lease_confirm(struct fs *fs, uint32_t generation, uint64_t deadline);
 bool lease_is_confirmed(const struct fs *fs, uint32_t generation);

@@ -90,7 +90,7 @@ static void drop_unused(struct array *queues)
     queues->bytes = (size_t)(kept - (struct kept_queue *)queues->at) * sizeof *kept;
 }
 
-static void keeper_task(struct fs *fs)
+static void keeper_task(struct fs *fs, void *unused)
 {
     for (uint64_t idle_until = host_now() + PATIENCE; fs->queues.kept.bytes || host_now() < idle_until;
          pause_for(KEEPER_TICK)) {
@@ -125,6 +125,6 @@ void queues_serve(struct fs *fs, struct envelope *request)
     }
     advance(fs, q);
     if (!fs->queues.has_task)
-        host_spawn(fs, keeper_task);
+        host_spawn(fs, keeper_task, NULL);
     fs->queues.has_task = true;
 }

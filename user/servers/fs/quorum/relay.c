@@ -34,9 +34,9 @@ static void answer(const struct broadcast *b, struct envelope *request, struct s
     array_free(&found);
 }
 
-static void forward_task(struct fs *fs)
+static void forward_task(struct fs *fs, void *argument)
 {
-    struct envelope *request = queue_pop(&fs->relay.to_forward);
+    struct envelope *request = argument;
     struct broadcast b = broadcast_begin(fs, header_of(request), items_of(request), question_of(request).nodes);
     broadcast_directly(&b, RELAY_PATIENCE);
     answer(&b, request, b.items);
@@ -63,7 +63,7 @@ static struct queue take_round(struct fs *fs, struct array *items, struct node_s
 }
 
 /* Rounds overlap, so that a silent server holds up no later one. */
-static void round_task(struct fs *fs)
+static void round_task(struct fs *fs, void *unused)
 {
     struct array items = {0};
     struct node_set nodes = {0};
@@ -94,7 +94,7 @@ static void start_round(struct fs *fs)
         return;
     fs->relay.is_gathering = true;
     fs->relay.rounds++;
-    host_spawn(fs, round_task);
+    host_spawn(fs, round_task, NULL);
 }
 
 static bool is_valid(const struct envelope *request)
@@ -119,8 +119,7 @@ void relay_serve(struct fs *fs, struct envelope *request)
         queue_push(&fs->relay.to_merge, request);
         start_round(fs);
     } else {
-        queue_push(&fs->relay.to_forward, request);
         fs->relay.forwards++;
-        host_spawn(fs, forward_task);
+        host_spawn(fs, forward_task, request);
     }
 }

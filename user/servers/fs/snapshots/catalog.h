@@ -13,10 +13,10 @@ err_t snapshots_reserve_ranges(struct fs *fs, uint32_t last_range); /* transfer.
 err_t snapshots_await_cut(struct fs *fs);
 
 /* schedule.c: takes and expires snapshots. */
-void schedule_task(struct fs *fs);
+void schedule_task(struct fs *fs, void *unused);
 
 /* space.c: frees what only removed snapshots had. */
-void release_task(struct fs *fs);
+void release_task(struct fs *fs, void *unused);
 /* One step of snapshots.space. */
 err_t snapshots_measure(struct fs *fs, uint64_t *position, struct array *spaces);
 /* What each scheduled snapshot frees, if those from the epoch `first` on are removed in order and all others stay. */

@@ -159,7 +159,7 @@ static void expire_temporary(struct schedule *s)
     array_free(&before);
 }
 
-void schedule_task(struct fs *fs)
+void schedule_task(struct fs *fs, void *unused)
 {
     for (struct schedule s = {.fs = fs};; pause_for(TICK)) {
         if (!leads(fs) || roster_refresh(fs) != E_OK) {

@@ -113,7 +113,7 @@ static bool release_pass(struct fs *fs, bool only_leading)
 }
 
 /* Each store begins with the versions whose first replica it is, so that they share the work. */
-void release_task(struct fs *fs)
+void release_task(struct fs *fs, void *unused)
 {
     for (uint64_t delay = RETRY_DELAY, retry_at = DEADLINE_NEVER;;) {
         while (!fs->snapshots.has_garbage && host_now() < retry_at)

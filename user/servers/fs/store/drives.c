@@ -9,25 +9,6 @@
 
 #define SCAN_INTERVAL (10 * SECOND)
 
-struct starting {
-    struct drive *drive;
-    void (*task)(struct drive *);
-};
-
-static void run_starting(struct fs *fs)
-{
-    fs->starting.bytes -= sizeof(struct starting);
-    const struct starting next = ((const struct starting *)fs->starting.at)[fs->starting.bytes / sizeof next];
-    next.task(next.drive);
-}
-
-void drive_spawn(struct drive *drive, void (*task)(struct drive *))
-{
-    const struct starting next = {drive, task};
-    array_add(&drive->fs->starting, SLICE_OF(next));
-    host_spawn(drive->fs, run_starting);
-}
-
 void drive_add(struct fs *fs)
 {
     ASSERT(fs->drive_count < DRIVES_MAX);
@@ -37,7 +18,7 @@ void drive_add(struct fs *fs)
     if (drive->index)
         replica_start(drive);
     if (fs->roster)
-        drive_spawn(drive, sweep_task);
+        host_spawn(fs, sweep_task, drive);
 }
 
 struct drive *drive_of_store(struct fs *fs, uint64_t store)
@@ -86,7 +67,7 @@ err_t drives_scan(struct fs *fs)
     return err;
 }
 
-static void scan_task(struct fs *fs)
+static void scan_task(struct fs *fs, void *unused)
 {
     for (err_t err = E_AGAIN;;) {
         pause_for(SCAN_INTERVAL);
@@ -98,5 +79,5 @@ static void scan_task(struct fs *fs)
 void drives_watch(struct fs *fs)
 {
     (void)drives_scan(fs);
-    host_spawn(fs, scan_task);
+    host_spawn(fs, scan_task, NULL);
 }

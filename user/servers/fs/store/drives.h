@@ -51,7 +51,6 @@ struct drive {
 #define EACH_DRIVE(item, fs) for (struct drive *item = (fs)->drives; item < (fs)->drives + (fs)->drive_count; item++)
 
 void drive_add(struct fs *fs);
-void drive_spawn(struct drive *drive, void (*task)(struct drive *));
 struct drive *drive_of_store(struct fs *fs, uint64_t store); /* or NULL */
 struct drive *drive_for_request(struct fs *fs, const struct rpc_header *request);
 /* A member on this node that is on none of its drives, or NULL. */

@@ -32,13 +32,14 @@ struct io_worker {
     struct slice pieces[PIECES_MAX];    /* in the order of their blocks */
     struct buffer *buffers[PIECES_MAX]; /* in which they lie */
     struct event work;
+    struct drive *drive;
 };
 
 struct io_pool {
     struct io_worker at[WORKERS_MAX];
     struct io_worker *gathering[2]; /* by `writes`; may be NULL */
     uint32_t pieces[2];             /* the same; of the workers that are not free */
-    uint32_t count, spawned;
+    uint32_t count;
     bool has_failed;
     bool lacked_room; /* for a part of the chunk that is being read ahead */
     struct event done;
@@ -80,11 +81,11 @@ static void transfer(struct drive *drive, struct io_pool *pool, struct io_worker
         worker->state = WORKER_HAS_READ;
 }
 
-static void worker_task(struct drive *drive)
+static void worker_task(struct fs *fs, void *argument)
 {
+    struct io_worker *worker = argument;
+    struct drive *drive = worker->drive;
     struct io_pool *pool = drive->replica.store->io_pool;
-    struct io_worker *worker = &pool->at[pool->spawned];
-    pool->spawned++;
     for (;;) {
         while (worker->state != WORKER_STARTED)
             host_wait(&worker->work, DEADLINE_NEVER);
@@ -114,7 +115,8 @@ static struct io_worker *find_free(struct store *s, bool writes)
             return &pool->at[i];
     if (pool->count >= smaller(larger(drive_memory_bytes(s->drive) / BYTES_PER_WORKER, WORKERS_MIN), WORKERS_MAX))
         return NULL;
-    drive_spawn(s->drive, worker_task);
+    pool->at[pool->count].drive = s->drive;
+    host_spawn(s->fs, worker_task, &pool->at[pool->count]);
     return &pool->at[pool->count++];
 }
 
@@ -127,7 +129,7 @@ static struct io_worker *worker_for(struct store *s, uint64_t block, bool writes
     start_gathered(s->io_pool, writes);
     worker = s->io_pool->gathering[writes] = find_free(s, writes);
     if (worker)
-        *worker = (struct io_worker){WORKER_GATHERING, writes, block, block, .work = worker->work};
+        *worker = (struct io_worker){WORKER_GATHERING, writes, block, block, .work = worker->work, .drive = s->drive};
     return worker;
 }
 

@@ -85,8 +85,9 @@ static bool needs_mark(const struct store *s, struct marked marked)
     return !s->in_memory && s->state.volume && (s->id != marked.store || s->durable_stamp != marked.stamp);
 }
 
-void mark_task(struct drive *drive)
+void mark_task(struct fs *fs, void *argument)
 {
+    struct drive *drive = argument;
     struct store *s = drive->replica.store;
     struct marked marked = {0};
     for (uint64_t paid_until = 0;;) {

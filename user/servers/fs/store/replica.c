@@ -111,7 +111,7 @@ static void prepare_store(struct replica *r)
     r->mount_after = err ? host_now() + REMOUNT_DELAY : 0;
     if (!err && s->format->version == 1 && !r->upgrades) {
         r->upgrades = true;
-        drive_spawn(drive, upgrade_task);
+        host_spawn(drive->fs, upgrade_task, drive);
     }
 }
 
@@ -336,11 +336,12 @@ static uint32_t serve_batch(struct store *s, struct queue *queue, uint32_t most)
     return count;
 }
 
-static void replica_task(struct drive *drive)
+static void replica_task(struct fs *fs, void *argument)
 {
-    struct replica r = {.store = {.fs = drive->fs, .drive = drive}};
+    struct drive *drive = argument;
+    struct replica r = {.store = {.fs = fs, .drive = drive}};
     struct store *s = drive->replica.store = &r.store;
-    drive_spawn(drive, mark_task);
+    host_spawn(fs, mark_task, drive);
     if (!drive->index)
         drives_watch(drive->fs);
     for (uint64_t commit_at = 0;;) {
@@ -386,7 +387,7 @@ static void replica_task(struct drive *drive)
 void replica_start(struct drive *drive)
 {
     if (!drive->replica.started)
-        drive_spawn(drive, replica_task);
+        host_spawn(drive->fs, replica_task, drive);
     drive->replica.started = true;
 }
 

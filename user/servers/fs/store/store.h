@@ -208,7 +208,7 @@ void ledger_drop(struct store *s);
 
 /* mark.c */
 err_t mark_check(struct store *s); /* blocks */
-void mark_task(struct drive *drive);
+void mark_task(struct fs *fs, void *drive);
 void mark_then_reply(struct drive *drive, struct envelope *reply); /* takes the reply */
 
 /* acceptor.c and chunks.c: one request each, as described in protocol.h. */

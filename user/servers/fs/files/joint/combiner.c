@@ -14,7 +14,6 @@
 struct combiner {
     struct combiner *next;
     uint64_t id;
-    bool has_task;
     struct inode inode;   /* the newest that it knows; its value is NULL at first */
     struct offer *offers; /* in the order of their arrival, without those of the commit in flight */
     struct gathering gathering;
@@ -233,12 +232,9 @@ static void take_step(struct fs *fs, struct combiner *c)
         commit_ready(fs, c);
 }
 
-static void combiner_task(struct fs *fs)
+static void combiner_task(struct fs *fs, void *argument)
 {
-    struct combiner *c = fs->files.combiners;
-    while (c->has_task)
-        c = c->next;
-    c->has_task = true;
+    struct combiner *c = argument;
     do {
         while (c->offers)
             take_step(fs, c);
@@ -266,7 +262,7 @@ static struct combiner *combiner_of(struct fs *fs, uint64_t id)
     struct combiner *c = allocate(sizeof *c);
     *c = (struct combiner){.next = fs->files.combiners, .id = id};
     fs->files.combiners = c;
-    host_spawn(fs, combiner_task);
+    host_spawn(fs, combiner_task, c);
     return c;
 }
 

@@ -23,7 +23,7 @@ static err_t try_touch(struct fs *fs, struct touch touch)
 }
 
 /* The first is the one that is due first. */
-static void touch_task(struct fs *fs)
+static void touch_task(struct fs *fs, void *unused)
 {
     struct array *touches = &fs->touches.pending;
     while (touches->bytes) {
@@ -57,6 +57,6 @@ void touches_add(struct fs *fs, uint64_t directory)
     touches->bytes = kept * sizeof touch;
     array_add(touches, SLICE_OF(touch));
     if (!fs->touches.has_task)
-        host_spawn(fs, touch_task);
+        host_spawn(fs, touch_task, NULL);
     fs->touches.has_task = true;
 }

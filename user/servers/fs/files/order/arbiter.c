@@ -20,7 +20,7 @@ struct permit_holder {
 };
 
 struct permit_table {
-    struct permit_table *next, *next_without_task;
+    struct permit_table *next;
     uint64_t id;
     uint32_t term; /* NO_TERM: only servers of release 0.7 have asked */
     struct array holders;
@@ -363,10 +363,9 @@ static err_t take_step(struct fs *fs, struct permit_table *table)
     return E_OK;
 }
 
-static void arbiter_task(struct fs *fs)
+static void arbiter_task(struct fs *fs, void *argument)
 {
-    struct permit_table *table = fs->files.tables_without_task;
-    fs->files.tables_without_task = table->next_without_task;
+    struct permit_table *table = argument;
     while (table->waiting.first) {
         const err_t err = take_step(fs, table);
         while (err && table->waiting.first)
@@ -413,7 +412,7 @@ static err_t recall_idle(struct fs *fs, struct idle_holder idle)
 }
 
 /* Frees the tables of servers that never said that they closed the file. No server is forgotten unless it answers. */
-static void tidy_task(struct fs *fs)
+static void tidy_task(struct fs *fs, void *unused)
 {
     struct array idle = {0};
     struct node_set silent = {0};
@@ -432,7 +431,7 @@ static void tidy_if_due(struct fs *fs)
     if (host_now() < larger(fs->files.tidy_at, fs->started_at + IDLE_TIME))
         return;
     fs->files.tidy_at = DEADLINE_NEVER;
-    host_spawn(fs, tidy_task);
+    host_spawn(fs, tidy_task, NULL);
 }
 
 /* ---- receiving ---- */
@@ -498,9 +497,7 @@ void arbiter_serve(struct fs *fs, struct envelope *envelope)
         queue_push(&table->waiting, envelope);
     } else if (must_wait(table, envelope)) {
         queue_push(&table->waiting, envelope);
-        table->next_without_task = fs->files.tables_without_task;
-        fs->files.tables_without_task = table;
-        host_spawn(fs, arbiter_task);
+        host_spawn(fs, arbiter_task, table);
     } else {
         give_permit(fs, table, envelope, false);
     }

@@ -239,12 +239,9 @@ void permits_end_batch(struct file *file)
     }
 }
 
-static void recall_task(struct fs *fs)
+static void recall_task(struct fs *fs, void *argument)
 {
-    struct file *file = fs->files.open;
-    while (!file->permits.needs_task)
-        file = file->next;
-    file->permits.needs_task = false;
+    struct file *file = argument;
     mutex_lock(&file->mutex);
     if (file->permits.recallers.first)
         file_commit(file); /* a failure reaches the writers through `failures` */
@@ -274,7 +271,7 @@ static err_t end_earlier_runs(struct fs *fs, uint32_t node, uint32_t run)
     return err;
 }
 
-static void probe_task(struct fs *fs)
+static void probe_task(struct fs *fs, void *unused)
 {
     while (fs->files.probes.first) {
         struct queue probes = fs->files.probes;
@@ -296,7 +293,7 @@ void permits_serve_recall(struct fs *fs, struct envelope *request)
     if (request->header.epoch == RECALL_PROBE) {
         queue_push(&fs->files.probes, request);
         if (!fs->files.is_answering_probes)
-            host_spawn(fs, probe_task);
+            host_spawn(fs, probe_task, NULL);
         fs->files.is_answering_probes = true;
         return;
     }
@@ -308,11 +305,10 @@ void permits_serve_recall(struct fs *fs, struct envelope *request)
         rpc_reply(fs, request, E_OK, NULL);
         return;
     }
-    const bool has_task = file->permits.needs_task || file->permits.recallers.first;
+    const bool has_task = file->permits.recallers.first;
     queue_push(&file->permits.recallers, request);
     if (has_task)
         return;
-    file->permits.needs_task = true;
     file->refs++;
-    host_spawn(fs, recall_task);
+    host_spawn(fs, recall_task, file);
 }

@@ -77,7 +77,6 @@ struct permits {
     uint32_t writers;       /* the openers with `is_writer` */
     uint64_t reads_from;    /* before that, it asks for no permit to read */
     struct queue recallers; /* that wait for the commit */
-    bool needs_task;        /* to commit for them */
 };
 
 struct permit {

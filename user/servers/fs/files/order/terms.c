@@ -81,7 +81,7 @@ static err_t recall_earlier_runs(struct fs *fs)
     return lease_fence_others(fs);
 }
 
-static void earlier_runs_task(struct fs *fs)
+static void earlier_runs_task(struct fs *fs, void *unused)
 {
     fs->files.earlier_runs.have_ended = recall_earlier_runs(fs) == E_OK;
     fs->files.earlier_runs.recall_at = host_now() + RECALL_INTERVAL;
@@ -91,7 +91,7 @@ bool terms_continue_earlier_runs(struct fs *fs)
 {
     if (!fs->files.earlier_runs.have_ended && host_now() >= fs->files.earlier_runs.recall_at) {
         fs->files.earlier_runs.recall_at = DEADLINE_NEVER;
-        host_spawn(fs, earlier_runs_task);
+        host_spawn(fs, earlier_runs_task, NULL);
     }
     return fs->files.earlier_runs.have_ended;
 }

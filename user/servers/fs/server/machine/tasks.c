@@ -110,14 +110,23 @@ static _Noreturn void out_of_memory(void)
     _Exit(1);
 }
 
-static void run_core_task(void *task)
+struct core_task {
+    task_function *run;
+    void *argument;
+};
+
+static void run_core_task(void *argument)
 {
-    ((void (*)(struct fs *))task)(&the_fs);
+    struct core_task *task = argument;
+    task->run(&the_fs, task->argument);
+    release(task);
 }
 
-void host_spawn(struct fs *fs, void (*task)(struct fs *))
+void host_spawn(struct fs *fs, task_function *run, void *argument)
 {
-    if (task_start(run_core_task, (void *)task) != E_OK)
+    struct core_task *task = allocate(sizeof *task);
+    *task = (struct core_task){run, argument};
+    if (task_start(run_core_task, task) != E_OK)
         out_of_memory();
 }
 
