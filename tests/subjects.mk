@@ -82,7 +82,7 @@ TESTS_BY_PATH += \
 # Files and images.
 TESTS_BY_PATH += \
   user/servers/fs/journal/%=units,sim,storage,paging,checkpoints,releases \
-  user/servers/fs/snapshots/%=units,sim,storage,paging,backup,releases \
+  user/servers/fs/snapshots/%,user/servers/fs/files/history/%=units,sim,storage,paging,backup,releases \
   user/servers/fs/files/%=units,sim,storage,paging,parallel-io,parallel-io-2,releases \
   user/lib/mounts/%,user/servers/names/paths/net.c,user/bin/fs/mount.c=units,site \
   lib/hashring/%,user/servers/fs/store/%=units,sim,simulators,storage,paging,releases \

@@ -61,6 +61,8 @@ ROWS = [
 MODULAR = {"user/servers/names/"}
 # Each of these components is linked into the executable of another one, and may include that one's headers with "".
 LINKED_INTO = {"user/servers/mail/": "user/servers/access/"}
+# The folders of these components are layers, the lowest first. The files beside them are below all of them.
+LAYERED = {"user/servers/fs/": ["peers", "store", "quorum", "files", "journal", "mappings", "heal", "snapshots", "server"]}
 INCLUDE = re.compile(r'^\s*#\s*include\s*([<"])([^>"]+)[>"]')
 
 
@@ -101,6 +103,26 @@ def private_fault(top: str, path: str, header: str) -> str | None:
     return f"{header} is private to its module; include {public}"
 
 
+def layer_of(component: str, path: str) -> str:
+    """Returns the component's folder that holds `path`, or "" for a file beside the folders."""
+    folder, slash, _ = path[len(component):].partition("/")
+    return folder if slash else ""
+
+
+def layer_fault(component: str, path: str, header: str) -> str | None:
+    """Returns the fault if `path` includes a header of a higher layer."""
+    if component not in LAYERED:
+        return None
+    layers = ["", *LAYERED[component]]
+    own, other = layer_of(component, path), layer_of(component, header)
+    for layer in (own, other):
+        if layer not in layers:
+            return f"{component}{layer} is no layer; give it a place in LAYERED of tools/check/check_includes.py"
+    if layers.index(other) > layers.index(own):
+        return f"{header} is in a higher layer; the order from below is: {', '.join(LAYERED[component])}"
+    return None
+
+
 def quoted_fault(top, path, name, component, allowed):
     """A quoted include names a file of the same component, or one of the contract's lists."""
     beside = os.path.normpath(os.path.join(os.path.dirname(path), name))
@@ -108,7 +130,7 @@ def quoted_fault(top, path, name, component, allowed):
     for candidate in (beside, inside):
         if os.path.exists(os.path.join(top, candidate)):
             if component_of(candidate)[0] == component:
-                return private_fault(top, path, candidate)
+                return private_fault(top, path, candidate) or layer_fault(component, path, candidate)
             if candidate.startswith("abi/") and candidate.endswith(".def") and "abi" in allowed:
                 return None
             return f'"{name}" belongs to {component_of(candidate)[0] or os.path.dirname(candidate)}, not to {component}'

@@ -1,9 +1,10 @@
 /* The server's process. */
 #include "machine.h"
 
-#include "mappings/paging/pager.h"
+#include "server/core/core.h"
 #include "server/name_space.h"
 #include "server/network/channel.h"
+#include "server/paging/pager.h"
 #include "sim.h"
 
 #include <idl/cluster.h>
@@ -126,6 +127,10 @@ const struct fs_server admin_handlers;
 const struct replicas_server replicas_handlers;
 const struct snapshots_server snapshot_handlers;
 const struct transfer_server transfer_handlers;
+
+/* Stands for fs_create in main(), since the simulator has called that. */
+__typeof__(fs_create) keep_simulated_fs;
+void keep_simulated_fs(struct fs *fs) {}
 
 // clang-format off
 void tasks_lock(void) {}

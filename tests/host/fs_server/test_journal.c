@@ -2,6 +2,7 @@
  * test_undo_model.c tries random operations. */
 #include "machine.h"
 
+#include "files/accounts/usage.h"
 #include "files/names/links.h"
 #include "sim.h"
 
@@ -584,7 +585,7 @@ static void test_a_copy_that_fills_the_disk_is_removed(void)
 static void leave_only_the_reserve(void)
 {
     const struct slice filler = pattern(1, CHUNK_BYTES);
-    while (!on(1)->accounts.is_warned)
+    while (!on(1)->accounts->is_warned)
         OK(write_file(on(1), "/filler", OPEN_APPEND, filler));
     OK(write_file(on(1), "/filler", OPEN_APPEND, filler));
 }

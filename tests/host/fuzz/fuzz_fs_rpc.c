@@ -1,6 +1,9 @@
 /* Requests to a store of /data. Whatever they hold, the store answers, and has the same records after a new mount. */
 #include "fuzz.h"
+#include "server/core/core.h"
+#include "store/drives.h"
 #include "store/store.h"
+#include "store/upkeep.h"
 
 static void serve(struct store *s, struct input *in)
 {
@@ -35,10 +38,13 @@ static uint64_t digest_of_registers(struct store *s)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
 {
-    static struct fs fs = {.mender.mends = true};
+    static struct fs fs;
     struct input in = {data, bytes};
-    if (!fs.drive_count)
+    if (!fs.drive_count) {
+        fs_create(&fs);
+        fs.mender->mends = true;
         drive_add(&fs);
+    }
     struct store s = {.fs = &fs, .drive = fs.drives};
     MUST(store_erase(&s) == E_OK);
     while (in.left) {
@@ -52,6 +58,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
     MUST(store_mount(&s) == E_OK && !s.state.doubt_count && digest_of_registers(&s) == digest);
     store_close(&s);
     array_free(&s.bad_chunks);
-    array_free(&fs.mender.noted);
+    array_free(&fs.mender->noted);
     return 0;
 }

@@ -117,6 +117,20 @@ def test_a_module_keeps_its_private_headers(tree: pathlib.Path, source: str, hea
     assert is_allowed or f"{source}:1: user/servers/names/pipes/private.h is private" in text
 
 
+@pytest.mark.parametrize("source, header, fault", [
+    ("files/file.c", "store/store.h", None), ("files/names/paths.c", "files/file.h", None), ("store/store.c", "fs.h", None),
+    ("store/store.c", "files/file.h", "higher layer"), ("store/format2/log.h", "../../files/file.h", "higher layer"),
+    ("fs.c", "store/store.h", "higher layer"), ("extra/extra.c", "fs.h", "extra is no layer")])
+def test_a_layer_includes_only_those_below_it(tree: pathlib.Path, source: str, header: str, fault: str | None) -> None:
+    for name, content in {"fs.h": "", "store/store.h": "", "files/file.h": "", source: f'#include "{header}"\n'}.items():
+        path = tree / "user/servers/fs" / name
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_text(content)
+    status, text = run(tree, "includes")
+    assert status == (1 if fault else 0)
+    assert not fault or (f"{source}:1:" in text and fault in text)
+
+
 @pytest.mark.parametrize("source, header, is_allowed", [
     ("mail/queue.c", '"access.h"', True), ("node/main.c", '"access.h"', False), ("access/main.c", '"../mail/queue.h"', False),
     ("access/main.c", "<mail/sender.h>", True), ("node/main.c", "<mail/sender.h>", False)])

@@ -1,5 +1,5 @@
 /* The space of accounts. */
-#include "accounts/quota.h"
+#include "files/accounts/quota.h"
 #include "sim.h"
 
 #include <unistd.h>
@@ -85,7 +85,7 @@ void scenario_reserve(void)
     OK(write_as(on(2), OWNER_ADMIN, "record", 0, MIB));
     OK((path_remove)(on(3), AS(ALICE), "large", false));
     OK(write_as(on(3), BOB, "next", 0, 8 * MIB));
-    EXPECT(!on(3)->accounts.is_warned);
+    EXPECT(!on(3)->accounts->is_warned);
 }
 
 /* ---- quotas ---- */

@@ -1,10 +1,12 @@
 /* A chain of backups of a random tree, and its restore into a new cluster, both under faults.
  * The client makes the calls of user/bin/shoal/backup, and begins again after a failure.
  * The restored tree must equal the last snapshot. */
+#include "files/history/frozen.h"
 #include "heal/heal.h"
+#include "quorum/garbage.h"
+#include "quorum/ids.h"
 #include "sim.h"
 #include "snapshots/catalog.h"
-#include "snapshots/frozen.h"
 #include "snapshots/transfer.h"
 
 #define BACKUPS     3u

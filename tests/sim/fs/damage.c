@@ -1,4 +1,5 @@
 /* Scenarios for bad sectors, failed reads, and stores that have forgotten acknowledged writes. */
+#include "quorum/garbage.h"
 #include "quorum/lease.h"
 #include "sim.h"
 #include "store/format2/bitmap.h"

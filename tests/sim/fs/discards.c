@@ -1,6 +1,7 @@
 /* What a store does with its disk unasked: it discards freed space, and probes an idle disk. One node has the only
  * copy. */
 #include "heal/heal.h"
+#include "quorum/garbage.h"
 #include "sim.h"
 #include "store/scratch.h"
 

@@ -107,7 +107,7 @@ static void write_without_lock(struct opener *o, struct slice data)
     world.nodes[1].unaware = false;
     world.has_full_lock_table = true;
     revoke_lease(1);
-    while (!on(1)->lease.unavailable)
+    while (!on(1)->lease->unavailable)
         pause_for(SECOND);
     OK(write_file(on(1), "file", 0, pattern(2, 100)));
     OK(opener_open(on(1), "file", OPEN_WRITE, 0, NO_FENCE, o));
@@ -117,7 +117,7 @@ static void write_without_lock(struct opener *o, struct slice data)
 static void free_lock_table(void)
 {
     world.has_full_lock_table = false;
-    while (!on(1)->lease.grant.fence)
+    while (!on(1)->lease->grant.fence)
         pause_for(SECOND);
 }
 

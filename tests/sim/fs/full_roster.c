@@ -1,4 +1,5 @@
 /* Plans rosters for more nodes than a roster can have, without running them. */
+#include "quorum/survey.h"
 #include "sim.h"
 
 #define NODES      1000u

@@ -1,5 +1,8 @@
 /* Operations on names whose server stops halfway, or whose messages arrive late. */
 #include "files/names/birth.h"
+#include "quorum/fanout.h"
+#include "quorum/garbage.h"
+#include "quorum/ids.h"
 #include "sim.h"
 #include "snapshots/transfer.h"
 
@@ -89,10 +92,10 @@ static void deliver_first_write_late(void)
     struct paxos_ballot ballot;
     struct paxos_history history = paxos_history_extend(&(struct paxos_history){0}, (struct paxos_change){1, 1});
     OK(volume_open(on(1)));
-    on(1)->registers.round += 1u << 20;
+    on(1)->registers->round += 1u << 20;
     uint64_t id = leave_entry_alone(1000);
     OK(inode_read(on(2), ROOT_INODE, &root));
-    on(2)->registers.round = 0;
+    on(2)->registers->round = 0;
     slice_get(slice_from(root.birth, sizeof id), &ballot, sizeof ballot);
     OK(write_file(on(2), current.text, 0, pattern(2, 100)));
     struct buffer *head = buffer_join(SLICE_OF(ballot), (struct slice){&history, paxos_history_bytes(&history)});
@@ -175,7 +178,7 @@ static void rename_beside_release_2(void)
     struct file_attributes attributes;
     for (moved = 1000; moved < 1010; moved++) {
         OK(write_file(on(1), numbered("from", moved).text, 0, pattern(moved, 100)));
-        next_record = on(1)->transactions.spare ? on(1)->transactions.spare->id : on(1)->ids.next;
+        next_record = on(1)->transactions->spare ? on(1)->transactions->spare->id : on(1)->ids->next;
         spawn(on(2), recover_as_release_2);
         rename_task(on(1));
         pause_for(SECOND / 8);

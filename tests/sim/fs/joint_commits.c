@@ -66,7 +66,7 @@ static void end_case(struct slice expected)
     for (uint32_t node = 1; node <= NODES; node++) {
         opener_close(&openers[node]);
         expect_file(on(node), "file", expected);
-        EXPECT(!on(node)->files.combiners && !on(node)->files.offered_bytes);
+        EXPECT(!on(node)->joint->combiners && !on(node)->joint->offered_bytes);
     }
 }
 
@@ -83,7 +83,7 @@ static void start_offer(uint32_t node, uint32_t expected, uint64_t offset, struc
     struct permits *permits = &openers[node].file->permits;
     permits->whole = PERMIT_WRITE;
     permits->whole_until = host_now() + PERMIT_TIME;
-    permits->lease = on(node)->lease.generation;
+    permits->lease = on(node)->lease->generation;
     permits->term = arbitration_of(&openers[node].file->inode).term;
     OK(opener_attributes(&openers[node], &attributes));
     OK(opener_write(&openers[node], offset, data, origin));

@@ -1,5 +1,6 @@
 /* Programs on all nodes append to one file and rewrite their own parts of another, while nodes and messages are lost.
  * What a sync has confirmed is there exactly once, and whatever else was written at most once. */
+#include "files/joint/joint.h"
 #include "quorum/lease.h"
 #include "sim.h"
 
@@ -97,7 +98,7 @@ static uint32_t pick_victim(void)
 {
     const uint32_t first = (uint32_t)below(world.count);
     for (uint32_t i = 0; i < world.count; i++)
-        if (on(1 + (first + i) % world.count)->files.combiners && below(2))
+        if (on(1 + (first + i) % world.count)->joint->combiners && below(2))
             return 1 + (first + i) % world.count;
     return 1 + first;
 }

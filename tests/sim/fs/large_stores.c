@@ -1,9 +1,11 @@
 /* What a store of many terabytes needs: a bitmap that stays on the disk, repair in batches, and a scrub that goes on.
  */
 #include "heal/sweep.h"
+#include "quorum/ids.h"
 #include "sim.h"
 #include "store/format2/bitmap.h"
 #include "store/replica.h"
+#include "store/upkeep.h"
 
 #define MIB   (1ull << 20)
 #define DAY   (24 * 60 * MINUTE)

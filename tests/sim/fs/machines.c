@@ -1,4 +1,5 @@
 /* Simulated machines, network, node table and keys. */
+#include "server/core/core.h"
 #include "sim.h"
 
 #include <stdarg.h>
@@ -159,6 +160,7 @@ static void join_task(struct fs *fs)
 void power_on(uint32_t node)
 {
     world.nodes[node].fs = allocate(sizeof(struct fs));
+    fs_create(on(node));
     fs_init(on(node), number_of(node), world.nodes[node].domain);
     if (world.stops_clocks)
         on(node)->started_at -= world.nodes[node].paused_time;

@@ -1,6 +1,7 @@
 /* Large clusters, in which only the nodes of the roster do routine work. */
 #include "mappings/kept_states.h"
 #include "quorum/broadcast.h"
+#include "quorum/garbage.h"
 #include "sim.h"
 
 #define DISK_BYTES   (16u << 20)

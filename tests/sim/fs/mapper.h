@@ -13,7 +13,7 @@ extern uint64_t pinnable_bytes; /* host_pages_bytes_max. Pinning never fails her
 
 /* It is writable if the opener is. E_BUSY: another node has such a mapping. */
 err_t map_file(struct opener *o, struct origin origin, struct mapper *m);
-/* After its server has ended, as in mappings/paging/shared_pages.c. E_BUSY: the new server has mapped the file anew. */
+/* After its server has ended, as in server/paging/shared_pages.c. E_BUSY: the new server has mapped the file anew. */
 bool map_can_resume(const struct mapper *old);
 err_t map_resume(const struct mapper *old, struct opener *o, uint64_t bytes, struct mapper *m);
 /* An error is a SIGBUS, and the pages before it were accessed. Once the server has ended, each fault gives E_GONE. */

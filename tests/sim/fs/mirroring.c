@@ -1,4 +1,5 @@
 /* A single node with several disks. */
+#include "quorum/garbage.h"
 #include "sim.h"
 
 #define MIB        (1ull << 20)

@@ -5,6 +5,7 @@
  * 2. Servers restart, nodes are cut off or lost, locks pass on, and the last free space comes and goes.
  * 3. The space is free again, and no call may fail. */
 #include "mixed.h"
+#include "files/accounts/promises.h"
 #include "mapper.h"
 #include "mappings/mapped.h"
 
@@ -113,7 +114,7 @@ static uint64_t deaf_until;
 static uint64_t lose_replies(uint32_t from, const struct envelope *envelope)
 {
     const bool is_swap = envelope->header.op == RPC_ACCEPT || envelope->header.op == RPC_ACCEPT_GROWTH;
-    for (const struct file *file = on(deaf_node)->files.open; file; file = file->next)
+    for (const struct file *file = on(deaf_node)->files->open; file; file = file->next)
         if (!deaf_until && from == deaf_node && is_swap && file->id == envelope->header.object && file->counts.pinned &&
             file->counts.changed)
             deaf_until = host_now() + PATIENCE + SECOND;
@@ -178,8 +179,8 @@ static void expect_nothing_held(void)
 {
     pause_for(3 * SECOND);
     for (uint32_t node = 1; node <= world.count; node++)
-        EXPECT(!on(node)->files.mappings && !on(node)->files.pinned_blocks && !on(node)->space.promising_files &&
-               !on(node)->files.buffered_bytes);
+        EXPECT(!on(node)->mappings->count && !on(node)->files->pinned_blocks && !on(node)->space->promising_files &&
+               !on(node)->files->buffered_bytes);
 }
 
 static void run_calm_round(uint64_t duration)

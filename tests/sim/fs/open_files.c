@@ -1,5 +1,6 @@
 /* A file that stays open on one node shows what another node has committed. read_leases.c has the leases' own rules. */
 #include "mapper.h"
+#include "store/grantor.h"
 
 #define NODES  4u
 #define WRITER 1u

@@ -1,6 +1,7 @@
 /* Read leases: what they save, and one case for each rule of quorum/read_leases.c. */
 #include "quorum/lease.h"
 #include "sim.h"
+#include "store/grantor.h"
 #include "store/replica.h"
 
 #define WRITER 1u
@@ -230,7 +231,7 @@ static void check_forgotten_holder(void)
     for (uint64_t id = 1000; id < 2000; id++) {
         world.server_bytes = 256u << 10;
         look(id);
-        EXPECT(on(1)->granted.bytes <= world.server_bytes / 8);
+        EXPECT(on(1)->granted->bytes <= world.server_bytes / 8);
     }
     world.server_bytes = bytes;
     increment(WRITER, watched);

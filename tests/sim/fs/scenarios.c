@@ -132,7 +132,7 @@ static err_t commit_after_collection(struct slice data, bool is_hidden)
     OK(inode_read(on(1), o.file->id, &inode));
     EXPECT((inode.fields.generation != o.file->upload_generation) == is_hidden);
     file_adopt(o.file, inode.value);
-    node_set_add(&on(3)->rpc.suspects, value_writer(inode.value)); /* so that it makes no offer */
+    node_set_add(&on(3)->rpc->suspects, value_writer(inode.value)); /* so that it makes no offer */
     value_drop(inode.value);
     struct buffer *chunk = NULL;
     EXPECT((chunk_read(on(2), blocks_find(o.file, 0)->chunk, &chunk) != E_OK) == is_hidden);
@@ -190,7 +190,7 @@ static void read_in_parts(struct fs *fs, const char *path, struct slice expected
         world.nodes[machine_of(fs->node)].disk.broken = expected.bytes < 1 << 20;
     }
     world.nodes[machine_of(fs->node)].disk.broken = false;
-    EXPECT(fs->chunks.prefetches > 0);
+    EXPECT(fs->chunks->prefetches > 0);
     OK(opener_close(&o));
 }
 

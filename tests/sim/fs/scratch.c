@@ -1,8 +1,11 @@
 /* Scratch blocks in the stores' free space. Node 1 borrows; a power cycle that keeps its places stands for a restart of
  * the server. */
 #include "store/scratch.h"
-#include "accounts/reserve.h"
+#include "files/accounts/reserve.h"
 #include "quorum/chunk.h"
+#include "quorum/fanout.h"
+#include "quorum/garbage.h"
+#include "quorum/ids.h"
 #include "sim.h"
 
 #define MIB        (1ull << 20)

@@ -1,4 +1,5 @@
 /* Nodes with several disks. */
+#include "quorum/survey.h"
 #include "sim.h"
 
 #define MIB        (1ull << 20)

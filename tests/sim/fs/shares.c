@@ -1,4 +1,5 @@
 /* One account exhausts a resource, and a colleague and an admin go on working. */
+#include "files/accounts/usage.h"
 #include "sim.h"
 #include "store/store.h"
 
@@ -65,7 +66,7 @@ void scenario_lock_shares(void)
         OK(i <= of_admin ? opener_close(&admins[i]) : E_OK);
     }
     EXPECT_ERROR(lock_whole(&here, FILE_LOCK_SHARED, LOCK_TRY), E_AGAIN);
-    EXPECT(!on(1)->accounts.holders.bytes && take_all_locks(ALICE, alices) == count);
+    EXPECT(!on(1)->accounts->holders.bytes && take_all_locks(ALICE, alices) == count);
 }
 
 /* ---- space ---- */

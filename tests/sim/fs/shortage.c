@@ -1,5 +1,6 @@
 /* Which scheduled snapshots expire when four nodes run short of space, and when. */
-#include "accounts/reserve.h"
+#include "files/accounts/reserve.h"
+#include "quorum/garbage.h"
 #include "sim.h"
 #include "snapshots/catalog.h"
 

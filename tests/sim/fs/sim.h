@@ -9,6 +9,7 @@
 #include "files/names/paths.h"
 #include "files/opener.h"
 #include "heal/sweep.h"
+#include "store/drives.h"
 
 #include <stdio.h>
 #include <stdlib.h>

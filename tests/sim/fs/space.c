@@ -1,4 +1,5 @@
 /* Scenarios for free space, for the conversion of format 1, and for what operations and repair cost. */
+#include "quorum/garbage.h"
 #include "sim.h"
 
 #define DISK_BYTES (16u << 20)

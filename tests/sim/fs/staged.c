@@ -1,4 +1,6 @@
 /* Renames that have returned before their commit, and renames of which one write is late. */
+#include "quorum/garbage.h"
+#include "quorum/ids.h"
 #include "sim.h"
 
 #define WRITER 4u /* it has no replica, so all its writes are messages */
@@ -27,8 +29,8 @@ static uint64_t prepare(void)
     OK(write_file(on(WRITER), "from/new", 0, contents));
     OK(path_rename(on(WRITER), "from/new", "from/file"));
     reaper_flush(on(WRITER));
-    EXPECT(!on(WRITER)->transactions.spare);
-    return on(WRITER)->ids.next;
+    EXPECT(!on(WRITER)->transactions->spare);
+    return on(WRITER)->ids->next;
 }
 
 static void restart_writer(void)

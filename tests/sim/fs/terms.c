@@ -278,7 +278,7 @@ static void idle_writer_is_tidied(void)
     OK(write_file(on(1), "other", 0, text("x")));
     pause_for(SECOND);
     for (uint32_t i = 0; i < PERMIT_BUCKETS; i++)
-        EXPECT(!on(1)->files.permit_tables[i]);
+        EXPECT(!on(1)->order->permit_tables[i]);
     end_case("idle");
 }
 
@@ -386,7 +386,7 @@ static void arbiter_of_earlier_release_fences_nobody(void)
     write_on(2, 0, "kept");
     EXPECT(term_now() > FIRST_TERM);
     OK(path_lookup(on(4), "file", &inode));
-    inode.arbiter = SLICE_OF(on(4)->files.as_arbiter);
+    inode.arbiter = SLICE_OF(on(4)->runs->own);
     OK(inode_swap(on(4), &inode, UNSEEN, NULL));
     value_drop(inode.value);
     OK(opener_sync(&openers[2]));

@@ -41,7 +41,7 @@ struct host_clocks {
     uint64_t hardware_s; /* as CLOCK_ID_HARDWARE_S */
 };
 
-/* Stored in the key table; see accounts/tally.c. */
+/* Stored in the key table; see files/accounts/tally.c. */
 struct tally {
     uint64_t amounts[2]; /* by enum quota_resource */
 };

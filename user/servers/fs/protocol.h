@@ -76,8 +76,8 @@ enum rpc_op {
 
 /* Releases before 0.7 take both for the first. That costs them a survey, which finds room. */
 enum space_warning {
-    SPACE_IS_LOW,    /* see accounts/reserve.c */
-    SPACE_IS_CROWDED /* see accounts/space_share.c */
+    SPACE_IS_LOW,    /* see files/accounts/reserve.c */
+    SPACE_IS_CROWDED /* see files/accounts/space_share.c */
 };
 
 enum open_query {
@@ -88,7 +88,7 @@ enum open_query {
         3 /* as QUERY_USED for one inode, but late; see server/requests/serve_locks.c. Release 0.4 does not wait */
     ,
     QUERY_REMOVALS =
-        4 /* the item, if the payer `object` has removals; see accounts/removals.h. Release 0.7 finds none */
+        4 /* the item, if the payer `object` has removals; see files/accounts/removals.h. Release 0.7 finds none */
 };
 
 enum sweep_kind {
@@ -107,6 +107,10 @@ struct PACKED leased_read {
 struct PACKED handover {
     struct paxos_ballot accepted; /* the caller wants the ballot after it */
     uint64_t version;             /* of that value */
+};
+
+struct PACKED kept_state_recall {
+    uint64_t inode, below_version;
 };
 
 struct PACKED compared {
@@ -146,11 +150,14 @@ static inline void ids_set(struct array *ids, uint64_t id, bool is_member)
         array_add(ids, SLICE_OF(id));
 }
 
+#define VERSION_LEVEL 255u /* in the header of a chunk that holds a version */
+#define RESERVE_LEVEL 254u /* the same, if it may use the space that is kept for deleting */
+
 /* Followed by the data. The checksum covers all that comes after it. */
 struct PACKED chunk_header {
     uint64_t checksum;
     uint8_t version;
-    uint8_t level;       /* 0: file data; above: ids of chunks one level down. See also snapshots/versions.h */
+    uint8_t level;       /* 0: file data; above: ids of chunks one level down. See also files/history/versions.h */
     uint32_t generation; /* of the inode when the chunk was written */
     uint64_t id, inode;
     uint64_t index; /* among the file's chunks of this level */

@@ -1,6 +1,6 @@
 # /data: the file server bin/fsd.
 FS := user/servers/fs
-FS_CORE := $(wildcard $(FS)/*.c $(foreach part,store store/format1 store/format2 quorum files files/* mappings journal heal snapshots accounts,\
+FS_CORE := $(wildcard $(FS)/*.c $(foreach part,peers store store/* quorum files files/* journal mappings heal snapshots server/core,\
   $(FS)/$(part)/*.c) lib/hashring/src/*.c lib/paxos/src/*.c) $(VFS_RULES) lib/base/shares.c
 FS_INCLUDE := -I$(FS) $(VFS_INCLUDE) -Iuser/libos/include -Ilib/hashring/include -Ilib/paxos/include -isystem $(THIRD)/xxhash/src
 
@@ -9,7 +9,7 @@ $(USER)/fs/libbearssl.a: $(call bearssl_objs,$(USER)/fs/bearssl)
 	@rm -f $@ && llvm-ar rcs $@ $^
 
 FS_SERVER := $(filter-out $(FILE_SERVER_SOURCES),$(FS_CORE)) \
-  $(wildcard $(FS)/server/*.c $(FS)/server/*/*.c $(FS)/mappings/paging/*.c lib/seal/src/chacha*.c) $(addprefix lib/seal/src/,noise.c primitives.c cipher.c)
+  $(filter-out $(FS_CORE),$(wildcard $(FS)/server/*.c $(FS)/server/*/*.c lib/seal/src/chacha*.c)) $(addprefix lib/seal/src/,noise.c primitives.c cipher.c)
 FS_SERVER_FLAGS := $(FS_INCLUDE) $(PAGER_INCLUDE) -Ilib/seal/include -Ilib/wire/include -isystem $(BEARSSL)/inc -isystem $(BUILD)/sqlite
 $(eval $(call C_PROGRAM,bin/fsd,$(FS_SERVER),$(FS_SERVER_FLAGS),\
   $(FILE_SERVER_OBJECTS) $(ARCHIVES)/sqlite3/libsqlite3.a $(USER)/fs/libbearssl.a))

@@ -3,6 +3,7 @@
 #include "files/contents/allocate.h"
 #include "mappings/mapped.h"
 #include "oracles.h"
+#include "quorum/lease.h"
 
 PROBE(opener_open);
 PROBE(opener_close);
@@ -33,7 +34,7 @@ struct opener_call {
 static bool is_lost(const struct opener *o, const struct outcome *outcome)
 {
     const struct file *file = o->file;
-    if (outcome == file->outcome && !file->is_committing && file->lease != file->fs->lease.generation)
+    if (outcome == file->outcome && !file->is_committing && file->lease != file->fs->lease->generation)
         return true;
     return outcome->loss != E_OK;
 }
@@ -72,7 +73,7 @@ err_t probe_opener_open(struct fs *fs, const struct caller *caller, const char *
 {
     struct observed_open open = {.fence = fence};
     const struct observed_call call = call_begin(fs);
-    const uint64_t lease = fs->lease.grant.fence;
+    const uint64_t lease = fs->lease->grant.fence;
     names_expect_open(&open);
     const err_t err = real_opener_open(fs, caller, path, flags, mode, fence, o);
     if (open.truncation && err)

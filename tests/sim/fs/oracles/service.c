@@ -3,6 +3,7 @@
  * A node is *in trouble* while it is off, paused, cut off from Raft or without a lease, or while more than one node
  * cannot serve it. These oracles count and report what they find. With --strict, it fails the seed. */
 #include "oracles.h"
+#include "quorum/lease.h"
 
 #define LONGEST_WAIT    (15 * SECOND) /* "several seconds" */
 #define LONGEST_FAILURE (30 * SECOND)
@@ -51,7 +52,7 @@ static bool is_in_trouble(uint32_t node)
 {
     const struct node *n = &world.nodes[node];
     uint32_t missing = 0;
-    if (!is_running(node) || n->isolated || n->lacks_raft || !is_granted(n->fs->lease.grant.fence))
+    if (!is_running(node) || n->isolated || n->lacks_raft || !is_granted(n->fs->lease->grant.fence))
         return true;
     for (uint32_t other = 1; other <= world.count; other++)
         if (!serves(other, node))
@@ -71,7 +72,7 @@ static void watch_nodes(void)
 
 static bool has_late_commit(const struct fs *fs, uint64_t calm_time)
 {
-    for (const struct file *file = fs->files.open; file; file = file->next)
+    for (const struct file *file = fs->files->open; file; file = file->next)
         if (file->commit_at && calm_time > 2 * LATEST_COMMIT &&
             host_clocks((struct fs *)fs).monotonic > file->commit_at + LATEST_COMMIT)
             return true;

@@ -1,8 +1,7 @@
 /* The table of open inodes, and the task that commits writes that nobody syncs. */
 #include "files/file.h"
-#include "mappings/mapped.h"
+#include "files/history/frozen.h"
 #include "quorum/queues.h"
-#include "snapshots/frozen.h"
 
 struct range_request {
     uint64_t offset;
@@ -12,7 +11,7 @@ struct range_request {
 
 struct file *file_find(struct fs *fs, uint64_t id)
 {
-    struct file *file = fs->files.open;
+    struct file *file = fs->files->open;
     while (file && file->id != id)
         file = file->next;
     return file;
@@ -55,9 +54,9 @@ struct file *file_acquire(struct fs *fs, const struct inode *inode)
     struct file *file = file_find(fs, inode->value->id);
     if (!file) {
         file = allocate(sizeof *file);
-        *file = (struct file){.next = fs->files.open, .fs = fs, .id = inode->value->id, .inode = *inode};
+        *file = (struct file){.next = fs->files->open, .fs = fs, .id = inode->value->id, .inode = *inode};
         value_hold(inode->value);
-        fs->files.open = file;
+        fs->files->open = file;
     }
     file->refs++;
     mutex_lock(&file->mutex);
@@ -96,7 +95,7 @@ void file_put(struct file *file)
 {
     if (--file->refs || file->commit_at || file->locks_unpublished)
         return;
-    struct file **link = &file->fs->files.open;
+    struct file **link = &file->fs->files->open;
     while (*link != file)
         link = &(*link)->next;
     *link = file->next;
@@ -212,7 +211,7 @@ err_t file_read_range(struct file *file, uint64_t offset, void *to, size_t bytes
 
 void files_visit_idle(struct fs *fs, void (*visit)(struct file *))
 {
-    for (struct file *file = fs->files.open, *next; file; file = next) {
+    for (struct file *file = fs->files->open, *next; file; file = next) {
         file->refs++;
         if (!file->mutex.held) {
             mutex_lock(&file->mutex);
@@ -234,7 +233,7 @@ static void write_back(struct file *file)
 
 static bool has_work(const struct fs *fs)
 {
-    const struct file *file = fs->files.open;
+    const struct file *file = fs->files->open;
     while (file && !file->commit_at && !file->locks_unpublished)
         file = file->next;
     return file != NULL;
@@ -244,7 +243,7 @@ void write_back_task(struct fs *fs, void *unused)
 {
     for (;;) {
         while (!has_work(fs))
-            host_wait(&fs->files.dirtied, DEADLINE_NEVER);
+            host_wait(&fs->files->dirtied, DEADLINE_NEVER);
         pause_for(SECOND / 2);
         files_visit_idle(fs, write_back);
     }
@@ -252,14 +251,13 @@ void write_back_task(struct fs *fs, void *unused)
 
 static bool is_written_by(const struct file *file, uint64_t task)
 {
-    return (file->commit_at && file->origin.writer.task == task) ||
-           (file->mapping && file->mapping->origin.writer.task == task);
+    return (file->commit_at && file->origin.writer.task == task) || file->fs->mapped->is_of_task(file, task);
 }
 
 err_t files_commit_all(struct fs *fs, uint64_t task)
 {
     bool failed = false;
-    for (struct file *file = fs->files.open, *next; file; file = next) {
+    for (struct file *file = fs->files->open, *next; file; file = next) {
         const uint32_t failures = file->failures;
         next = file->next;
         if (task && !is_written_by(file, task))

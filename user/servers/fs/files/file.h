@@ -33,7 +33,7 @@ struct block_counts {
     uint64_t changed, holes, pinned, pinned_pages;
 };
 
-/* What fallocate has reserved; see accounts/promises.c. */
+/* What fallocate has reserved; see files/accounts/promises.c. */
 struct promise {
     uint64_t opener;          /* 0: nothing */
     uint64_t allocated_bytes; /* up to which the file can grow */
@@ -120,6 +120,27 @@ struct file {
     uint32_t retirements;
 };
 
+struct files {
+    struct file *open;
+    size_t buffered_bytes;
+    uint64_t pinned_blocks;
+    struct event dirtied;
+};
+
+/* What keeps a shared mapping coherent with the file. Each is as the function in mappings/mapped.h. */
+struct mapping_hooks {
+    err_t (*catch_up)(struct file *file);
+    void (*written)(struct file *file, uint64_t offset, struct slice data);
+    void (*resized)(struct file *file, bool is_truncation);
+    void (*lose_writes)(struct file *file);
+    void (*note)(const struct file *file, bool is_committing);
+    void (*add_stores)(const struct file *file, uint64_t offset, uint8_t *to, size_t bytes);
+    err_t (*commit_stores)(struct file *file);
+    void (*leave_stores)(struct file *file);
+    bool (*is_of_task)(const struct file *file, uint64_t task);
+    bool (*has_stores_in)(const struct file *file, uint64_t first, uint64_t last);
+};
+
 /* file.c. The first four need no mutex. */
 struct file *file_find(struct fs *fs, uint64_t id);
 struct file *file_acquire(struct fs *fs, const struct inode *inode);
@@ -189,9 +210,7 @@ void file_gather_syncs(struct file *file);
 err_t file_commit_jointly(struct file *file, uint32_t epoch, bool *maybe_applied);
 /* Gives the fences of an inode after a write under that one. E_STALE_FENCE if it has seen a newer token of the lock. */
 err_t fences_add(struct slice earlier, struct fence fence, struct array *fences);
-/* Commits the stores to its mapping, if there are any. They stay after a failure, so only the caller learns of it. */
-err_t file_commit_stores(struct file *file);
-/* Both. Returns the result for the stores; lost writes count in `failures`. */
+/* The writes and the stores. Returns the result for the stores; lost writes count in `failures`. */
 err_t file_commit_both(struct file *file);
 /* Commits, and makes the change in the same swap. False if it was not made: it is not permitted, there was nothing to
  * commit, or the commit failed. */

@@ -2,7 +2,7 @@
  * the last commit took. So a wait in vain at most doubles a sync, and a lone writer never waits. */
 #pragma once
 
-#include "quorum/rpc.h"
+#include "peers/rpc.h"
 
 struct PACKED gathering {
     uint32_t met;      /* how many were in the last commit, or arrived during it */

@@ -1,7 +1,7 @@
 /* Encodes and decodes inodes. */
 #include "files/inode.h"
 #include "files/contents/tree.h"
-#include "snapshots/frozen.h"
+#include "files/history/frozen.h"
 
 #include <vfs/vfs.h>
 

@@ -12,9 +12,8 @@
  * touches. Two undos can guard one file, since at most one of them may change it.
  *
  * The server takes these locks with CLUSTER_FOR_CLIENTS, so the kernel does not freeze it and its replicas. */
-#include "accounts/holdings.h"
+#include "files/accounts/holdings.h"
 #include "files/uses.h"
-#include "mappings/mapped.h"
 #include "quorum/handover.h"
 
 #include <vfs/locks.h>
@@ -267,7 +266,7 @@ static err_t try_publish(struct file *file, void *context)
     struct array locks = {0};
     bool acquires = change->wanted.type != FILE_UNLOCKED;
     if (acquires) /* the swap succeeds only if this inode is the newest */
-        TRY(mapping_catch_up(file));
+        TRY(file->fs->mapped->catch_up(file));
     struct inode next = file->inode;
     if (acquires && has_lost_before(file, &change->wanted))
         return E_STALE_FENCE;
@@ -307,18 +306,9 @@ static bool releases_stores(const struct file *file, const struct lock_change *c
         return false;
     EACH (const struct range_lock, own, change->kept) {
         if (!is_mapping(own))
-            return mapping_has_stores_in(file, change->wanted.first, change->wanted.last);
+            return file->fs->mapped->has_stores_in(file, change->wanted.first, change->wanted.last);
     }
     return true;
-}
-
-static void leave_stores_behind(struct file *file)
-{
-    if (locks_lost(file))
-        mapping_drop_stores(file, E_STALE_FENCE); /* after the unlock, nothing would fence them */
-    EACH (const struct range_lock, own, file->locks) {
-        file->mapping->is_unlocked |= file->mapping->failure && !is_mapping(own);
-    }
 }
 
 /* An unlock always takes effect on this node. If it cannot be published now, the write-back task keeps trying. */
@@ -330,14 +320,14 @@ static err_t publish(struct file *file, struct lock_change *change)
     err_t err = E_OK;
     if (!same || acquires || file->locks_unpublished) {
         file_commit(file);
-        if (!same && releases_stores(file, change) && file_commit_stores(file) != E_OK)
-            leave_stores_behind(file);
+        if (!same && releases_stores(file, change) && file->fs->mapped->commit_stores(file) != E_OK)
+            file->fs->mapped->leave_stores(file);
         change->gives_way_until = host_now() + HEDGE_DELAY;
         err = file_retry(file, try_publish, change);
         if (err != E_AGAIN)
             file->locks_unpublished = err == E_IO || err == E_FULL;
         if (file->locks_unpublished)
-            host_wake(&file->fs->files.dirtied);
+            host_wake(&file->fs->files->dirtied);
     }
     if (!err && acquires)
         array_add(&change->kept, SLICE_OF(change->wanted));
@@ -345,7 +335,7 @@ static err_t publish(struct file *file, struct lock_change *change)
         file->locks.bytes = 0;
         array_add(&file->locks, array_slice(&change->kept));
     }
-    mapping_note(file, false);
+    file->fs->mapped->note(file, false);
     array_free(&change->kept);
     release_unused_grants(file);
     return err;

@@ -1,14 +1,14 @@
 /* Open file descriptions: access checks, positions and error reporting. */
 #include "files/opener.h"
-#include "accounts/promises.h"
-#include "accounts/quota.h"
-#include "accounts/removals.h"
-#include "files/names/directory.h"
+#include "files/accounts/promises.h"
+#include "files/accounts/quota.h"
+#include "files/accounts/removals.h"
+#include "files/journaling.h"
 #include "files/names/observer.h"
 #include "files/uses.h"
-#include "heal/heal.h"
-#include "journal/journal.h"
-#include "mappings/mapped.h"
+#include "quorum/garbage.h"
+#include "quorum/lease.h"
+#include "store/chunks.h"
 
 #define CHANGE_TIME_STEP SECOND /* a change that sets nothing new moves the change time only by this much or more */
 
@@ -280,11 +280,11 @@ err_t opener_open(struct fs *fs, const struct caller *caller, const char *path, 
     struct inode inode;
     bool is_new;
     const uint64_t began_at = host_now();
-    const uint32_t recalls = fs->files.recalls;
+    const uint32_t recalls = fs->order->recalls;
     TRY(path_open(fs, caller, path, flags, mode, &inode, &is_new));
     struct file *file = file_acquire(fs, &inode);
     value_drop(inode.value);
-    if (recalls == fs->files.recalls) /* or a new arbiter may have sent one */
+    if (recalls == fs->order->recalls) /* or a new arbiter may have sent one */
         file->permits.arbiter_until = larger(file->permits.arbiter_until, began_at + PERMIT_TIME);
     if (file->commit_at) { /* writes that are lost already do not concern the new opener */
         mutex_lock(&file->mutex);
@@ -395,7 +395,7 @@ err_t opener_read_shared(struct opener *o, uint64_t offset, void *to, uint32_t b
     if (!err)
         blocks_read_ahead(file, r.offset, r.count);
     if (!err && file->mapping && !r.chunk)
-        mapping_add_stores(file, r.offset, to, r.count);
+        file->fs->mapped->add_stores(file, r.offset, to, r.count);
     if (!err && offset == FILE_OFFSET_OWN)
         o->position += r.count;
     ASSERT(!err || !r.chunk);
@@ -450,7 +450,7 @@ static err_t write_entered(struct opener *o, uint64_t offset, struct slice data,
         err = file_commit(file);
     file->can_withdraw = false;
     if (!err && file->mapping)
-        mapping_written(file, appends ? file_size(file, &file->inode) - data.bytes : at, data);
+        file->fs->mapped->written(file, appends ? file_size(file, &file->inode) - data.bytes : at, data);
     if (!err && appends)
         write_place_set(&o->last_append, o->last_write);
     if (err == TERM_ENDED)
@@ -467,10 +467,10 @@ err_t opener_write(struct opener *o, uint64_t offset, struct slice data, struct 
     struct permit permit;
     TRY(check_access(o, OPEN_WRITE));
     expect_sync(o);
-    TRY(journal_watch_space(o->file->fs, origin.writer, data.bytes, 0));
+    TRY(o->file->fs->journaling->watch_space(o->file->fs, origin.writer, data.bytes, 0));
     const err_t refusal = admit(o, offset, data.bytes);
     if (refusal)
-        TRY(journal_give_way(o->file->fs, origin.writer) ? admit(o, offset, data.bytes) : refusal);
+        TRY(o->file->fs->journaling->give_way(o->file->fs, origin.writer) ? admit(o, offset, data.bytes) : refusal);
     if (!data.bytes) {
         enter(o);
         return leave(o, take_owed(o, &o->owed.to_write));
@@ -531,7 +531,7 @@ err_t opener_sync(struct opener *o)
     file_gather_syncs(o->file);
     if (enter(o)->batches == batches)
         file_commit(o->file);
-    const err_t of_stores = file_commit_stores(o->file);
+    const err_t of_stores = o->file->fs->mapped->commit_stores(o->file);
     const err_t of_writes = take_owed(o, &o->owed.to_sync);
     o->owed.to_write = E_OK;
     return leave(o, of_writes ? of_writes : of_stores);
@@ -546,7 +546,7 @@ err_t opener_sync_and_refresh(struct opener *o)
     struct file *file = enter(o);
     err_t err = file_follow(file);
     if (!err)
-        err = mapping_catch_up(file);
+        err = file->fs->mapped->catch_up(file);
     return leave(o, err);
 }
 
@@ -590,7 +590,7 @@ static err_t describe_in_order(struct file *file, struct file_attributes *attrib
 /* Whether another node may have writes that the file must show, or this node writes that it must not. */
 static bool needs_opener(const struct file *file, const struct inode *current)
 {
-    if (file->commit_at && (file->lease != file->fs->lease.generation || term_has_ended(current, file->origin.term)))
+    if (file->commit_at && (file->lease != file->fs->lease->generation || term_has_ended(current, file->origin.term)))
         return true;
     return file->permits.writers &&
            (!permits_has_whole(file, PERMIT_READ) || term_has_ended(current, file->permits.term));
@@ -628,7 +628,7 @@ static err_t try_change(struct file *file, void *context)
         return TERM_ENDED;
     TRY(inode_change(&next, &r->change));
     if (!is_needless(file->inode.fields, &next.fields) || r->writer.undone_token) {
-        TRY(journal_contents(file, &next, false, r->writer, &r->claims));
+        TRY(file->fs->journaling->contents(file, &next, false, r->writer, &r->claims));
         return file_swap(file, &next, (struct terms){.lease = r->lease});
     }
     bool was_current = r->is_current;
@@ -653,7 +653,7 @@ static err_t change(struct opener *o, uint32_t which, const struct file_attribut
                     const struct file_ids *ids, bool is_current)
 {
     struct change_request r = {
-        {o->user, which, values, ids}, writer, .lease = o->file->fs->lease.generation, .is_current = is_current};
+        {o->user, which, values, ids}, writer, .lease = o->file->fs->lease->generation, .is_current = is_current};
     if (o->file->inode.value->snapshot)
         return E_READ_ONLY;
     if (o->is_limited && which & CHANGE_GROUP)

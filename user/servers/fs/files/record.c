@@ -19,8 +19,9 @@
  *    writes another one of the same transaction, whose two outcomes are the new payload.
  * 8. A purge can make a register empty again, so a transaction that expects an empty one is not staged. */
 #include "files/record.h"
-#include "heal/heal.h"
+#include "quorum/garbage.h"
 #include "quorum/handover.h"
+#include "quorum/ids.h"
 
 #define PENDING_PATIENCE  (2 * SECOND) /* before another server's transaction is aborted */
 #define CARRIED           UINT32_MAX   /* as `old_bytes`: only one payload follows */
@@ -188,13 +189,13 @@ err_t record_read(struct fs *fs, uint64_t id, struct value **value)
 /* Also commits this server's staged records, in the same step. Each gets one such attempt. */
 static void swap_and_commit(struct fs *fs, struct swap *swaps, size_t count)
 {
-    struct array staged = fs->transactions.staged;
+    struct array staged = fs->transactions->staged;
     const size_t commits = staged.bytes / sizeof(struct record_write);
     if (!commits) {
         register_swap_many(fs, swaps, count);
         return;
     }
-    fs->transactions.staged = (struct array){0};
+    fs->transactions->staged = (struct array){0};
     struct swap *all = allocate((commits + count) * sizeof *all), *at = all + count;
     EACH (const struct record_write, commit, staged) {
         *at++ = (struct swap){.expected = commit->expected, .payload = buffer_slice(commit->payload)};
@@ -305,8 +306,8 @@ static struct array encode_transaction(struct slice writes, enum state state)
 
 static err_t begin_transaction(struct fs *fs, struct slice writes, struct terms terms, struct value **record)
 {
-    if (fs->transactions.spare && host_now() < fs->transactions.spare_until) {
-        *record = take(&fs->transactions.spare);
+    if (fs->transactions->spare && host_now() < fs->transactions->spare_until) {
+        *record = take(&fs->transactions->spare);
         return E_OK;
     }
     struct array payload = encode_transaction(writes, PENDING);
@@ -330,19 +331,19 @@ static void keep_spare(struct fs *fs, struct value *spare, uint64_t created_at)
 {
     if (!spare)
         return;
-    if (fs->transactions.spare)
-        reaper_add(fs, (struct garbage){GARBAGE_REGISTER, fs->transactions.spare->id, 0});
-    value_drop(fs->transactions.spare);
-    fs->transactions.spare = spare;
-    fs->transactions.spare_until = created_at + PENDING_PATIENCE / 2;
+    if (fs->transactions->spare)
+        reaper_add(fs, (struct garbage){GARBAGE_REGISTER, fs->transactions->spare->id, 0});
+    value_drop(fs->transactions->spare);
+    fs->transactions->spare = spare;
+    fs->transactions->spare_until = created_at + PENDING_PATIENCE / 2;
     reaper_add(fs, (struct garbage){GARBAGE_SPARE, spare->id, 0});
 }
 
 bool transaction_drop_spare(struct fs *fs, uint64_t id)
 {
-    bool unused = fs->transactions.spare && fs->transactions.spare->id == id;
+    bool unused = fs->transactions->spare && fs->transactions->spare->id == id;
     if (unused)
-        value_drop(take(&fs->transactions.spare));
+        value_drop(take(&fs->transactions->spare));
     return unused;
 }
 
@@ -450,7 +451,7 @@ err_t records_swap(struct fs *fs, struct slice writes, struct terms terms)
         reaper_add(fs, (struct garbage){GARBAGE_REGISTER, record->id, 0});
     if (!err && stages) {
         const struct record_write commit = {value_hold(written[count]), encode_commit(written[count])};
-        array_add(&fs->transactions.staged, SLICE_OF(commit));
+        array_add(&fs->transactions->staged, SLICE_OF(commit));
     }
     for (size_t i = 0; i <= count; i++) {
         if (!err && i < count)

@@ -4,25 +4,15 @@
 
 #include "quorum/register.h"
 
-#define RECORD_VERSION 1u
-
-/* An inode has its enum file_kind as its type. */
-enum record_type {
-    RECORD_NONE = 0,
-    RECORD_SHARD = 16,
-    RECORD_INTENT,
-    RECORD_TRANSACTION,
-    RECORD_COUNTER,
-    RECORD_VERSIONED /* comes before any of those; see snapshots/versions.c */
-};
-
-struct PACKED record_header {
-    uint8_t version, type;
-};
-
 struct record_write {
     struct value *expected;
     struct buffer *payload; /* NULL deletes */
+};
+
+struct transactions {
+    struct value *spare;  /* a pending record that no intent names */
+    uint64_t spare_until; /* after which another server may have aborted it */
+    struct array staged;  /* struct record_write: the commits that go with the next change */
 };
 
 /* RECORD_NONE also for an unknown version. */

@@ -1,5 +1,5 @@
 #include "files/uses.h"
-#include "accounts/removals.h"
+#include "files/accounts/removals.h"
 #include "quorum/broadcast.h"
 
 struct use {
@@ -40,13 +40,13 @@ void uses_remove(struct file *file, uint64_t opener)
 
 void opening_begin(struct fs *fs, struct opening *opening)
 {
-    *opening = (struct opening){.next = fs->files.openings};
-    fs->files.openings = opening;
+    *opening = (struct opening){.next = fs->openings};
+    fs->openings = opening;
 }
 
 bool opening_end(struct fs *fs, struct opening *opening, uint64_t inode)
 {
-    struct opening **link = &fs->files.openings;
+    struct opening **link = &fs->openings;
     while (*link != opening)
         link = &(*link)->next;
     *link = opening->next;
@@ -59,7 +59,7 @@ bool opening_end(struct fs *fs, struct opening *opening, uint64_t inode)
 
 static bool is_being_created(const struct fs *fs, uint64_t inode)
 {
-    const struct opening *opening = fs->files.openings;
+    const struct opening *opening = fs->openings;
     while (opening && opening->created != inode)
         opening = opening->next;
     return opening != NULL;
@@ -67,7 +67,7 @@ static bool is_being_created(const struct fs *fs, uint64_t inode)
 
 static void deny(struct fs *fs, uint64_t inode)
 {
-    for (struct opening *opening = fs->files.openings; opening; opening = opening->next)
+    for (struct opening *opening = fs->openings; opening; opening = opening->next)
         array_add(&opening->denied, SLICE_OF(inode));
 }
 

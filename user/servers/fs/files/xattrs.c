@@ -1,7 +1,8 @@
 #include "files/xattrs.h"
-#include "accounts/quota.h"
+#include "files/accounts/quota.h"
+#include "files/journaling.h"
 #include "files/names/nodes.h"
-#include "journal/journal.h"
+#include "quorum/lease.h"
 
 struct xattr_request {
     const struct opener *opener;
@@ -32,14 +33,14 @@ static err_t try_xattr(struct file *file, void *context)
     if (growth && r->opener->is_limited)
         TRY(quota_admit_bytes(file, growth));
     inode_mark_changed(&next);
-    TRY(journal_contents(file, &next, false, r->writer, &r->claims));
+    TRY(file->fs->journaling->contents(file, &next, false, r->writer, &r->claims));
     return file_swap(file, &next, (struct terms){.growth = growth > 0, .lease = r->lease});
 }
 
 /* A change that finds nothing to do makes no swap, so it starts from the current inode. */
 err_t opener_xattr(struct opener *o, struct vfs_xattr_call *call, struct writer writer)
 {
-    struct xattr_request r = {o, call, writer, .lease = o->file->fs->lease.generation};
+    struct xattr_request r = {o, call, writer, .lease = o->file->fs->lease->generation};
     struct file *file = opener_enter(o);
     err_t err;
     if (vfs_xattr_changes(call->action))

@@ -4,6 +4,8 @@
  * 2. A scrub is never begun anew, so that it ends on a disk of any size. One that is requested meanwhile follows it.
  * 3. The next is due some time after the last has ended. For a scrub, that time includes restarts. */
 #include "heal/sweep.h"
+#include "store/drives.h"
+#include "store/upkeep.h"
 
 #define FIRST_AUDIT    MINUTE
 #define AUDIT_SLOWDOWN 4u

@@ -7,6 +7,7 @@
  * 3. A run first ends an interrupted lap. Only a lap that it has begun itself gives its result. */
 #include "heal/catch_up.h"
 #include "heal/stretches.h"
+#include "store/drives.h"
 
 #define COMPARISON_BATCH 256u
 #define TABLES           2u

@@ -14,12 +14,14 @@
  * 4. If the owner still exists, private mappings of its older states must first give up its chunks
  * (mappings/kept_states.h).
  * 5. An object stays if its check fails with an error. */
+#include "files/history/holders.h"
+#include "files/history/versions.h"
 #include "files/names/directory.h"
 #include "heal/heal.h"
 #include "mappings/kept_states.h"
-#include "snapshots/holders.h"
-#include "snapshots/transfer.h"
-#include "snapshots/versions.h"
+#include "quorum/garbage.h"
+#include "quorum/ids.h"
+#include "store/drives.h"
 
 struct reference {
     uint64_t id;

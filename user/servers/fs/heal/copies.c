@@ -10,9 +10,11 @@
  *    never have space for the chunks that it has missed. So one replica of each chunk drops its *surplus* copy early,
  *    once all the others have read theirs back. Those are still a majority of the current replicas.
  * 5. A failure is counted and the sweep goes on. */
+#include "files/history/versions.h"
 #include "heal/sweep.h"
 #include "quorum/chunk.h"
-#include "snapshots/versions.h"
+#include "store/drives.h"
+#include "store/upkeep.h"
 
 #define QUESTIONS_IN_FLIGHT 64u
 #define TRANSFERS_IN_FLIGHT 8u
@@ -217,7 +219,7 @@ static bool is_kept(struct sweep *s, const struct chunk_header *chunk)
     bool is_garbage = false;
     if (check_owner(s, chunk, &is_garbage) != E_BUSY || !chunk_is_version(chunk))
         return !is_garbage;
-    fs_release_versions(s->fs);
+    s->fs->upkeep->release_versions(s->fs);
     return false;
 }
 

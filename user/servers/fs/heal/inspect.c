@@ -1,7 +1,7 @@
 /* Answers for `fs status`, `fs where`, `fs check`, `df` and the scheduler. */
 #include "files/contents/tree.h"
+#include "files/history/frozen.h"
 #include "heal/heal.h"
-#include "snapshots/frozen.h"
 
 #define PIECES_PER_CALL 64u
 #define HOLDER_SAMPLES  256u

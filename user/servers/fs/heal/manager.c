@@ -4,8 +4,8 @@
  * In a large cluster only the nodes of the roster and the lowest-numbered one do that, and only a change of a node of
  * the roster starts a sweep. If a client leaves a write short of a replica, the stores' own catch-up finds it
  * (sweep.c). A client learns a new roster when a store rejects its epoch or fails to answer. */
-#include "heal/heal.h"
 #include "heal/outsiders.h"
+#include "store/upkeep.h"
 
 #include <base/format.h>
 
@@ -41,8 +41,7 @@ static err_t publish_first(struct fs *fs, const struct roster *first)
     return roster_publish(fs, first);
 }
 
-/* `hurry`: go ahead without the nodes that are up but have not answered. */
-static err_t create_volume(struct fs *fs, bool hurry)
+err_t volume_create(struct fs *fs, bool hurry)
 {
     struct array survey = {0};
     struct roster *found = NULL, *blank = allocate(sizeof *blank), *first = allocate(sizeof *first);
@@ -70,21 +69,6 @@ static err_t create_volume(struct fs *fs, bool hurry)
     release(first);
     array_free(&survey);
     return err;
-}
-
-err_t volume_open(struct fs *fs)
-{
-    if (fs->roster)
-        return E_OK;
-    struct retry retry = retry_for(PATIENCE);
-    mutex_lock(&fs->creating);
-    for (err_t err = E_OK; !fs->roster && err != E_NOT_SUPPORTED && retry_again(&retry);) {
-        err = roster_refresh(fs);
-        if (err == E_NOT_FOUND)
-            create_volume(fs, host_now() + PATIENCE / 2 > retry.deadline);
-    }
-    mutex_unlock(&fs->creating);
-    return fs->roster ? E_OK : E_IO;
 }
 
 /* Abandons those of the node's stores that are not up. */
@@ -180,7 +164,7 @@ static void propose(struct fs *fs, const struct array *survey, const bool *overd
         if (roster_publish(fs, next) == E_OK)
             host_log(fs, "epoch %u: data %s %u stores", next->epoch, roster_changing(next) ? "is moving to" : "is on",
                      next->target.count);
-        fs->manager.review = true;
+        fs->manager->review = true;
     }
     release(next);
 }
@@ -255,7 +239,7 @@ static void review(struct manager *m)
     struct array survey = {0};
     bool overdue[FS_MEMBERS_MAX] = {0};
     uint32_t epoch = fs->roster->epoch;
-    fs->manager.review = false;
+    fs->manager->review = false;
     bool valid = !survey_take_also(fs, outsiders_choose(&m->outsiders), &survey) && !departure_find_kept(fs, &survey) &&
                  fs->roster->epoch == epoch;
     if (valid && fs_is_in_large_cluster(fs))
@@ -275,11 +259,11 @@ static void review(struct manager *m)
         if (fs->roster->epoch == epoch)
             propose(fs, &survey, overdue);
     }
-    if (leads && all_up && !fs->manager.review && m->tidied_epoch != epoch && !remove_former_marks(fs, &survey))
+    if (leads && all_up && !fs->manager->review && m->tidied_epoch != epoch && !remove_former_marks(fs, &survey))
         m->tidied_epoch = epoch;
     array_free(&survey);
-    if (all_up && fs->rpc.missed_write) {
-        fs->rpc.missed_write = false;
+    if (all_up && fs->rpc->missed_write) {
+        fs->rpc->missed_write = false;
         sweep_catch_up_everywhere(fs);
     }
     bool settled = all_up && !starting && !roster_changing(fs->roster);
@@ -315,14 +299,14 @@ static bool delegate(struct manager *m)
     struct event answered = {0};
     if (m->lowest_node == fs->node)
         return false;
-    bool missed = fs->rpc.missed_write;
+    bool missed = fs->rpc->missed_write;
     struct buffer *roster = roster_encode(fs->roster);
-    fs->manager.review = fs->rpc.missed_write = false;
+    fs->manager->review = fs->rpc->missed_write = false;
     rpc_start(fs, &call, &answered, m->lowest_node, (struct rpc_header){.op = missed ? RPC_SWEEP : RPC_ROSTER}, roster);
     bool taken = rpc_wait(&call, host_now() + RPC_PATIENCE) == E_OK;
     rpc_end(fs, &call);
     buffer_drop(roster);
-    fs->rpc.missed_write |= missed && !taken;
+    fs->rpc->missed_write |= missed && !taken;
     m->review_at = host_now() + REVIEW_INTERVAL;
     if (taken) /* this node stops observing, so what it saw of absent stores no longer counts */
         memset(m->absences, 0, sizeof m->absences);
@@ -331,37 +315,37 @@ static bool delegate(struct manager *m)
 
 void manager_request_review(struct fs *fs)
 {
-    fs->manager.review = true;
+    fs->manager->review = true;
 }
 
 void manager_tell(struct fs *fs)
 {
-    fs->manager.has_news = fs->rpc.missed_write = true;
+    fs->manager->has_news = fs->rpc->missed_write = true;
 }
 
 void manager_hear(struct fs *fs, uint32_t node)
 {
     if (!fs_is_client(fs, node)) {
-        fs->rpc.missed_write = true;
+        fs->rpc->missed_write = true;
         return;
     }
-    node_set_add(&fs->manager.callers, node);
-    fs->manager.review = true;
+    node_set_add(&fs->manager->callers, node);
+    fs->manager->review = true;
 }
 
 static void tick_as_client(struct manager *m)
 {
     struct fs *fs = m->fs;
-    const bool has_news = fs->manager.has_news;
-    fs->manager.has_news = false;
+    const bool has_news = fs->manager->has_news;
+    fs->manager->has_news = false;
     memset(m->absences, 0, sizeof m->absences);
-    if (fs->rpc.missed_write && host_now() >= m->refresh_at) {
+    if (fs->rpc->missed_write && host_now() >= m->refresh_at) {
         (void)roster_refresh(fs);
         m->refresh_at = host_now() + REFRESH_INTERVAL;
     }
-    fs->rpc.missed_write = has_news;
+    fs->rpc->missed_write = has_news;
     if (has_news && !delegate(m))
-        fs->manager.has_news = true;
+        fs->manager->has_news = true;
 }
 
 void manager_task(struct fs *fs, void *unused)
@@ -375,10 +359,10 @@ void manager_task(struct fs *fs, void *unused)
             continue;
         }
         if (has_changed) /* a node that died or returned may have left writes short of a replica */
-            fs->manager.review = fs->rpc.missed_write = true;
+            fs->manager->review = fs->rpc->missed_write = true;
         if (m.lowest_node == fs->node && fs_is_in_large_cluster(fs))
-            fs->manager.review |= outsiders_are_awaited(&m.outsiders, fs->roster);
-        if ((fs->manager.review || fs->rpc.missed_write || host_now() >= m.review_at) && !delegate(&m))
+            fs->manager->review |= outsiders_are_awaited(&m.outsiders, fs->roster);
+        if ((fs->manager->review || fs->rpc->missed_write || host_now() >= m.review_at) && !delegate(&m))
             review(&m);
     }
 }

@@ -19,8 +19,8 @@ void outsiders_note_nodes(struct outsiders *o, struct fs *fs, const struct array
     if (o->in_memory != fs->roster->in_memory)
         node_set_unite(&o->fresh, &o->spares);
     o->in_memory = fs->roster->in_memory;
-    node_set_unite(&o->fresh, &fs->manager.callers);
-    fs->manager.callers = (struct node_set){0};
+    node_set_unite(&o->fresh, &fs->manager->callers);
+    fs->manager->callers = (struct node_set){0};
     array_grow(&o->digests, (CLUSTER_NODES_MAX + 1) * sizeof(uint64_t));
     EACH (const struct node_state, node, *node_states) {
         ASSERT(node_number_is_valid(node->node));

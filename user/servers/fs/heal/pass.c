@@ -1,5 +1,6 @@
 /* A full pass over the local store, in batches, and the figures that show how far it has come. */
 #include "heal/sweep.h"
+#include "store/drives.h"
 
 /* Records to list. A store leads a third of them. */
 #define REPAIR_BATCH 1024u

@@ -11,6 +11,7 @@
 #include "heal/sweep.h"
 #include "quorum/chunk.h"
 #include "quorum/lease.h"
+#include "store/drives.h"
 
 struct batch {
     struct doubt range; /* `last` shrinks to where all lists are complete */

@@ -7,6 +7,7 @@
  * 4. All is forgotten with the saved position, and when the store may have lost records. */
 #include "heal/round.h"
 #include "heal/stretches.h"
+#include "store/drives.h"
 
 static const struct sweep_state the_end = {.pass = PASSES};
 

@@ -9,8 +9,9 @@
 #include "heal/sweep.h"
 #include "heal/catch_up.h"
 #include "heal/round.h"
+#include "store/drives.h"
+#include "store/upkeep.h"
 
-#define AUDIT_REST       MINUTE
 #define FOLLOW_INTERVAL  (4 * SECOND)
 #define URGENT_RETRY_MAX (20 * SWEEP_RETRY_DELAY)
 #define SAVE_INTERVAL    (5 * SECOND)
@@ -27,11 +28,6 @@ struct schedule {
     struct pass_notes noted; /* as that store has them */
 };
 
-static struct rpc_header request_for(enum sweep_kind kind)
-{
-    return (struct rpc_header){.op = RPC_SWEEP, .epoch = kind, .object = kind == SWEEP_SCRUB ? FS_SCRUB : FS_REPAIR};
-}
-
 err_t sweep_broadcast(struct fs *fs, enum sweep_kind kind)
 {
     struct array calls = {0};
@@ -41,7 +37,7 @@ err_t sweep_broadcast(struct fs *fs, enum sweep_kind kind)
         if (fs_is_client(fs, node))
             node_set_remove(&nodes, node);
     }
-    rpc_wait_nodes(fs, request_for(kind), NULL, &nodes, RPC_PATIENCE, &calls);
+    rpc_wait_nodes(fs, sweep_header(kind), NULL, &nodes, RPC_PATIENCE, &calls);
     rpc_end_each(fs, &calls);
     return E_OK;
 }
@@ -237,9 +233,9 @@ static void ask_for_audits(struct fs *fs)
 {
     for (uint32_t i = 0; i < fs->roster->target.count; i++) {
         uint32_t node = fs->roster->target.at[i].node;
-        if (node_set_has(&fs->rpc.missed_deletes, node) && !rpc_is_suspect(fs, &fs->roster->target.at[i]) &&
+        if (node_set_has(&fs->rpc->missed_deletes, node) && !rpc_is_suspect(fs, &fs->roster->target.at[i]) &&
             sweep_on_node(fs, node, SWEEP_AUDIT) == E_OK)
-            node_set_remove(&fs->rpc.missed_deletes, node);
+            node_set_remove(&fs->rpc->missed_deletes, node);
     }
 }
 
@@ -263,43 +259,12 @@ void sweep_task(struct fs *fs, void *argument)
     }
 }
 
-void sweep_request_in(struct drive *drive, enum sweep_kind kind)
-{
-    if (kind == SWEEP_AUDIT)
-        drive->sweep.audit_at =
-            smaller(drive->sweep.audit_at, drive->sweep.audited_at ? drive->sweep.audited_at + AUDIT_REST : 0);
-    else if (kind == SWEEP_SCRUB)
-        drive->sweep.wants_scrub = true;
-    else
-        drive->sweep.wanted = FS_REPAIR;
-    drive->sweep.wants_full |= kind == SWEEP_FULL || kind == SWEEP_GIVE_UP;
-    drive->sweep.gives_up |= kind == SWEEP_GIVE_UP;
-    host_wake(&drive->sweep.work);
-}
-
-void sweep_request(struct fs *fs, enum sweep_kind kind)
-{
-    EACH_DRIVE (drive, fs) {
-        sweep_request_in(drive, kind);
-    }
-}
-
 void sweep_serve(struct fs *fs, const struct rpc_header *request)
 {
     if (request->epoch && request->epoch <= SWEEP_GIVE_UP)
         sweep_request(fs, request->epoch);
     else
         sweep_request(fs, request->object == FS_REPAIR ? SWEEP_FULL : SWEEP_SCRUB);
-}
-
-err_t sweep_on_node(struct fs *fs, uint32_t node, enum sweep_kind kind)
-{
-    struct call call;
-    struct event answered = {0};
-    rpc_start(fs, &call, &answered, node, request_for(kind), NULL);
-    err_t err = rpc_wait(&call, host_now() + RPC_PATIENCE);
-    rpc_end(fs, &call);
-    return err ? E_IO : E_OK;
 }
 
 err_t sweep_everywhere(struct fs *fs, enum fs_activity activity)

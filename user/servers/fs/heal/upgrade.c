@@ -4,8 +4,8 @@
  * 2. The holder converts only if every other member has just answered that it votes on everything. A store that is
  *    being converted does not answer, so that also holds if the lock is lost or released early. */
 #include "heal/heal.h"
+#include "store/drives.h"
 #include "store/replica.h"
-#include "store/store.h"
 
 #define UPGRADE_INTERVAL (5 * SECOND)
 #define FAILURE_BACK_OFF 100u /* times the duration of a conversion that found no room */

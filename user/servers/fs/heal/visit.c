@@ -4,8 +4,9 @@
  * 2. A failure is counted and the sweep goes on. */
 #include "heal/sweep.h"
 #include "quorum/chunk.h"
+#include "store/drives.h"
+#include "store/upkeep.h"
 
-#define NOTED_MAX        1024u
 #define WORKERS_MIN      3u
 #define WORKERS_MAX      31u
 #define BYTES_PER_WORKER (16u << 20) /* of the drive's memory */
@@ -16,11 +17,6 @@ struct crew {
     struct slice left; /* struct listed */
     uint32_t workers, busy;
     struct event work, done;
-};
-
-struct noted {
-    enum table table;
-    uint64_t id;
 };
 
 /* The objects of a batch that one other store should have. */
@@ -259,29 +255,14 @@ static void mend(struct fs *fs, struct noted noted)
     value_drop(value);
 }
 
-static void mend_task(struct fs *fs, void *unused)
+void mend_task(struct fs *fs, void *unused)
 {
     for (;; pause_for(SECOND / 4)) {
-        while (!fs->mender.noted.bytes)
-            host_wait(&fs->mender.damage, DEADLINE_NEVER);
-        for (size_t i = 0; fs->roster && i < fs->mender.noted.bytes / sizeof(struct noted); i++)
-            mend(fs, ((const struct noted *)fs->mender.noted.at)[i]);
+        while (!fs->mender->noted.bytes)
+            host_wait(&fs->mender->damage, DEADLINE_NEVER);
+        for (size_t i = 0; fs->roster && i < fs->mender->noted.bytes / sizeof(struct noted); i++)
+            mend(fs, ((const struct noted *)fs->mender->noted.at)[i]);
         if (fs->roster)
-            array_free(&fs->mender.noted);
+            array_free(&fs->mender->noted);
     }
-}
-
-void sweep_note_damage(struct fs *fs, uint32_t table, uint64_t id)
-{
-    struct noted noted = {table, id};
-    EACH (const struct noted, known, fs->mender.noted) {
-        if (known->table == table && known->id == id)
-            return;
-    }
-    if (fs->mender.noted.bytes < NOTED_MAX * sizeof noted)
-        array_add(&fs->mender.noted, SLICE_OF(noted));
-    if (!fs->mender.mends)
-        host_spawn(fs, mend_task, NULL);
-    fs->mender.mends = true;
-    host_wake(&fs->mender.damage);
 }

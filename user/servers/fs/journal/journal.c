@@ -7,10 +7,11 @@
  * - Two programs map a file writable.
  * - A task with `--undo never` makes its first change. */
 #include "journal/journal.h"
-#include "accounts/reserve.h"
-#include "files/file.h"
+#include "files/accounts/promises.h"
+#include "files/accounts/reserve.h"
+#include "files/accounts/usage.h"
 #include "files/names/paths.h"
-#include "heal/heal.h"
+#include "quorum/garbage.h"
 
 #include <base/crc32c.h>
 #include <base/format.h>
@@ -184,7 +185,7 @@ struct batch batch_begin(struct journal *j)
 static err_t spare_reserve(struct journal *j)
 {
     struct inode directory;
-    if (!j->fs->accounts.is_warned || j->state != JOURNAL_RECORDS)
+    if (!j->fs->accounts->is_warned || j->state != JOURNAL_RECORDS)
         return E_OK;
     if (j->role == ROLE_UNKNOWN) {
         TRY(path_lookup(j->fs, ADMIN, path_of(j->task, 0, NULL).text, &directory));
@@ -350,7 +351,7 @@ static bool is_in_the_way(struct journal *j, uint64_t more_bytes)
     struct fs_status s = {0};
     struct array rows = {0};
     j->checked_at = host_now();
-    const err_t err = inspect_status(j->fs, &s, &rows);
+    const err_t err = j->fs->space->read_status(j->fs, &s, &rows);
     array_free(&rows);
     s.free_bytes = reserve_deduct(s.free_bytes, s.total_bytes);
     j->allowance = s.free_bytes / 4;

@@ -9,7 +9,7 @@
  * The functions that return an err_t block. */
 #pragma once
 
-#include "files/names/directory.h"
+#include "files/journaling.h"
 
 struct file;
 
@@ -62,13 +62,6 @@ err_t batch_finish(struct batch *b);
 
 /* ---- contents.c ---- */
 
-/* What the attempts of one change of an inode have recorded. It starts out zeroed. */
-struct claim_attempts {
-    uint64_t digest;
-    struct tenure tenure;
-    uint32_t count;
-};
-
 uint64_t inode_digest(const struct inode *inode);
 /* If the inode is not the journal's yet, adds the record that makes it so. Returns the tenure that it is to have. */
 struct tenure claim_encode(struct array *to, const struct journal *j, const struct inode *inode, uint64_t token);
@@ -79,35 +72,7 @@ err_t journal_contents(struct file *file, struct inode *next, bool writes, struc
 
 /* ---- names.c ---- */
 
-/* The records of one request that changes names. Its attempts use the same link ids, so one that only repeats the
- * last needs no new record, and is as likely to win a race as any other program's. */
-struct naming {
-    struct writer writer;
-    bool undoes;             /* it claims no inode */
-    const char *path, *to;   /* for released.c */
-    struct journal *journal; /* of this attempt; NULL: nothing is recorded */
-    uint64_t link, hidden_link;
-    struct array pending, recorded;
-    uint32_t count;
-    uint64_t kept_bytes; /* of the file that it removes */
-    bool is_relative;    /* the paths start at open directories */
-};
-
-/* Once the attempt knows that it will change something, and before it does. */
-err_t naming_begin(struct view *view, struct naming *c);
-uint64_t naming_link_id(struct fs *fs, struct naming *c);
-/* These note a change. `inode` gets a tenure, which borrows from `storage` or the view. */
-err_t naming_create(struct naming *c, const struct slot *to, struct inode *inode, struct tenure *storage);
-err_t naming_create_unnamed(struct fs *fs, struct writer writer, struct inode *inode, struct tenure *storage);
-err_t naming_link(struct view *view, struct naming *c, const struct slot *to, struct inode *inode);
-err_t naming_rename(struct view *view, struct naming *c, const struct slot *from, const struct slot *to,
-                    struct inode *inode);
-/* Call it before changing anything else. *is_kept: it has moved the inode's link to the journal's directory. */
-err_t naming_remove(struct view *view, struct naming *c, const struct slot *from, struct inode *inode, bool *is_kept);
-/* Before the attempt commits. */
-err_t naming_record(struct naming *c);
-/* After the last attempt. `created` is 0 or the new inode. Blocks. */
-void naming_end(struct naming *c, err_t outcome, uint64_t created);
+extern const struct naming_hooks journal_naming;
 
 /* ---- released.c: the same for the journals of release 0.3, which a cluster writes below LEVEL_RECOVERY ---- */
 

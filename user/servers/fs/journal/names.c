@@ -28,7 +28,7 @@ static err_t abandon(struct naming *c, const char *deed)
     return E_CONFLICT;
 }
 
-err_t naming_begin(struct view *view, struct naming *c)
+static err_t naming_begin(struct view *view, struct naming *c)
 {
     journal_leave(c->journal);
     c->pending.bytes = 0;
@@ -47,7 +47,7 @@ err_t naming_begin(struct view *view, struct naming *c)
     return view_validate(view); /* no record describes a stale inode */
 }
 
-uint64_t naming_link_id(struct fs *fs, struct naming *c)
+static uint64_t naming_link_id(struct fs *fs, struct naming *c)
 {
     return records(c) ? c->link : fs_token(fs);
 }
@@ -89,7 +89,7 @@ static err_t add_for_0_3(struct naming *c, const struct inode *inode, const char
     return E_OK;
 }
 
-err_t naming_create(struct naming *c, const struct slot *to, struct inode *inode, struct tenure *storage)
+static err_t naming_create(struct naming *c, const struct slot *to, struct inode *inode, struct tenure *storage)
 {
     if (!records(c))
         return add_for_0_3(c, NULL, c->path);
@@ -100,7 +100,7 @@ err_t naming_create(struct naming *c, const struct slot *to, struct inode *inode
 }
 
 /* No checkpoint has the file, and no program can find it. So it needs no record until it gets a name. */
-err_t naming_create_unnamed(struct fs *fs, struct writer writer, struct inode *inode, struct tenure *storage)
+static err_t naming_create_unnamed(struct fs *fs, struct writer writer, struct inode *inode, struct tenure *storage)
 {
     struct journal *j;
     TRY(journal_enter(fs, writer, &j));
@@ -112,7 +112,7 @@ err_t naming_create_unnamed(struct fs *fs, struct writer writer, struct inode *i
     return E_OK;
 }
 
-err_t naming_link(struct view *view, struct naming *c, const struct slot *to, struct inode *inode)
+static err_t naming_link(struct view *view, struct naming *c, const struct slot *to, struct inode *inode)
 {
     if (!records(c)) {
         if (is_of_0_3(c))
@@ -126,8 +126,8 @@ err_t naming_link(struct view *view, struct naming *c, const struct slot *to, st
     return E_OK;
 }
 
-err_t naming_rename(struct view *view, struct naming *c, const struct slot *from, const struct slot *to,
-                    struct inode *inode)
+static err_t naming_rename(struct view *view, struct naming *c, const struct slot *from, const struct slot *to,
+                           struct inode *inode)
 {
     if (!records(c))
         return add_for_0_3(c, inode, to->entry ? NULL : c->to);
@@ -158,7 +158,8 @@ static err_t keep(struct view *view, struct naming *c, const struct slot *from, 
     return E_OK;
 }
 
-err_t naming_remove(struct view *view, struct naming *c, const struct slot *from, struct inode *inode, bool *is_kept)
+static err_t naming_remove(struct view *view, struct naming *c, const struct slot *from, struct inode *inode,
+                           bool *is_kept)
 {
     const struct tenure tenure = inode_tenure(inode);
     *is_kept = false;
@@ -179,7 +180,7 @@ static void add_failure(struct batch *b, const struct naming *c)
     batch_add(b, CHANGE_FAILED, c->hidden_link, NO_BYTES, NO_BYTES);
 }
 
-err_t naming_record(struct naming *c)
+static err_t naming_record(struct naming *c)
 {
     if (!c->pending.bytes)
         return E_OK;
@@ -204,7 +205,7 @@ err_t naming_record(struct naming *c)
 }
 
 /* After E_IO or E_FULL the change may still take effect. */
-void naming_end(struct naming *c, err_t outcome, uint64_t created)
+static void naming_end(struct naming *c, err_t outcome, uint64_t created)
 {
     if (is_of_0_3(c))
         released_name_ended(c->journal, last_path(c), outcome, created);
@@ -221,3 +222,13 @@ void naming_end(struct naming *c, err_t outcome, uint64_t created)
     array_free(&c->pending);
     array_free(&c->recorded);
 }
+
+const struct naming_hooks journal_naming = {.begin = naming_begin,
+                                            .link_id = naming_link_id,
+                                            .create = naming_create,
+                                            .create_unnamed = naming_create_unnamed,
+                                            .link = naming_link,
+                                            .rename = naming_rename,
+                                            .remove = naming_remove,
+                                            .record = naming_record,
+                                            .end = naming_end};

@@ -17,8 +17,8 @@ err_t kept_state_begin(struct file *file, struct kept_state *kept)
     if (!fs_has_level(fs, LEVEL_KEPT_STATES))
         return E_NOT_SUPPORTED;
     file_commit(file);
-    *kept = (struct kept_state){.next = fs->files.kept_states, .file = file, .state.fs = fs};
-    fs->files.kept_states = kept;
+    *kept = (struct kept_state){.next = fs->kept_states, .file = file, .state.fs = fs};
+    fs->kept_states = kept;
     file->refs++;
     take_state(kept);
     err_t err = file_refresh(file);
@@ -131,7 +131,7 @@ void kept_state_end(struct kept_state *kept)
 {
     if (!kept->file)
         return;
-    struct kept_state **link = &kept->state.fs->files.kept_states;
+    struct kept_state **link = &kept->state.fs->kept_states;
     while (*link != kept)
         link = &(*link)->next;
     *link = kept->next;
@@ -187,8 +187,8 @@ void kept_state_resume(struct fs *fs, struct slice saved, struct kept_state *kep
     const struct inode stale = saved_inode(&head, rest);
     kept->file = file_acquire(fs, &stale);
     value_drop(stale.value);
-    kept->next = fs->files.kept_states;
-    fs->files.kept_states = kept;
+    kept->next = fs->kept_states;
+    fs->kept_states = kept;
 }
 
 err_t kept_states_broadcast(struct fs *fs, enum rpc_op op, struct slice items, struct array *found)
@@ -203,7 +203,7 @@ err_t kept_states_broadcast(struct fs *fs, enum rpc_op op, struct slice items, s
             peer->awaited_until = host_now() + RESTART_PATIENCE;
         is_awaited |= host_now() < peer->awaited_until;
     }
-    EACH (struct peer, peer, fs->rpc.peers) {
+    EACH (struct peer, peer, fs->rpc->peers) {
         if (!node_set_has(&silent, node++))
             peer->awaited_until = 0;
     }
@@ -245,7 +245,7 @@ struct buffer *kept_states_answer(struct fs *fs, struct slice recalls)
     struct array staying = {0};
     EACH (const struct kept_state_recall, recall, recalls) {
         bool is_kept = false;
-        for (struct kept_state *kept = fs->files.kept_states; kept; kept = kept->next) {
+        for (struct kept_state *kept = fs->kept_states; kept; kept = kept->next) {
             if (kept->file->id != recall->inode)
                 continue;
             kept->recalled_below = larger(kept->recalled_below, recall->below_version);

@@ -23,10 +23,6 @@ struct kept_state {
     struct array detached; /* a bit for each block; empty until kept_state_yield */
 };
 
-struct PACKED kept_state_recall {
-    uint64_t inode, below_version;
-};
-
 struct kept_state_holder {
     uint64_t low, high; /* its range; `low` begins a block */
     bool saves_all;

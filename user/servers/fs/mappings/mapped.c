@@ -17,9 +17,10 @@
  * 6. A mapping outlasts its server unless it had uncommitted stores or its file was locked. The notes show both in time
  *    for a crash at any moment. */
 #include "mappings/mapped.h"
-#include "accounts/promises.h"
+#include "files/accounts/promises.h"
+#include "files/history/frozen.h"
 #include "journal/journal.h"
-#include "snapshots/frozen.h"
+#include "quorum/lease.h"
 
 #include <abi/sizes.h>
 
@@ -353,7 +354,7 @@ void mapping_drop_stores(struct file *file, err_t cause)
 
 struct store_basis mapping_basis_now(const struct file *file)
 {
-    return (struct store_basis){file->fs->lease.generation, file->foreign_edits};
+    return (struct store_basis){file->fs->lease->generation, file->foreign_edits};
 }
 
 static bool is_locked_elsewhere(const struct file *file)
@@ -371,7 +372,7 @@ static bool is_locked_elsewhere(const struct file *file)
 bool mapping_has_successor(const struct file *file)
 {
     const struct mapping *m = file->mapping;
-    if (m->basis.lease != file->fs->lease.generation &&
+    if (m->basis.lease != file->fs->lease->generation &&
         (m->basis.foreign_edits != file->foreign_edits || !host_pages_are_mapped(m->cache)))
         return true;
     const bool is_changed = m->failure && m->failed_at != file->foreign_edits;
@@ -465,7 +466,7 @@ static err_t clean(struct file *file)
     struct mapping *m = file->mapping;
     err_t err = E_OK;
     if (file->counts.pinned)
-        err = file_commit_stores(file);
+        err = mapping_commit_stores(file);
     m->cleaned_at = host_now();
     TRY(err);
     m->failure = E_OK;
@@ -478,9 +479,9 @@ static err_t clean(struct file *file)
 static void clean_if_due(struct file *file)
 {
     struct mapping *m = file->mapping;
-    if (m->period_lease != file->fs->lease.generation)
+    if (m->period_lease != file->fs->lease->generation)
         m->cleaned_at = host_now();
-    m->period_lease = file->fs->lease.generation;
+    m->period_lease = file->fs->lease->generation;
     const bool is_old = host_now() > m->cleaned_at + MAPPING_COMMIT_PERIOD;
     const bool is_large = file->counts.pinned >= PINNED_BLOCKS_MAX ||
                           file->counts.pinned_pages * PAGE_BYTES >= host_pages_bytes_max() / PINNED_SHARE;
@@ -616,7 +617,7 @@ static void destroy(struct file *file)
     host_pages_destroy(file->mapping->baseline);
     release(file->mapping);
     file->mapping = NULL;
-    file->fs->files.mappings--;
+    file->fs->mappings->count--;
     ASSERT(file->refs > 1);
     file->refs--;
 }
@@ -645,11 +646,11 @@ static void tend(struct file *file)
 /* The stores of a file can take long to commit, and must not delay write_back_task. */
 static void tend_task(struct fs *fs, void *unused)
 {
-    while (fs->files.mappings) {
+    while (fs->mappings->count) {
         pause_for(SECOND);
         files_visit_idle(fs, tend);
     }
-    fs->files.is_tending = false;
+    fs->mappings->is_tending = false;
 }
 
 /* The replicas may take long to answer, so the mutex is taken only afterwards. After a failure, the next round tries
@@ -670,9 +671,9 @@ static void follow(struct file *file)
 
 static void follow_task(struct fs *fs, void *unused)
 {
-    while (fs->files.mappings) {
+    while (fs->mappings->count) {
         pause_for(FOLLOW_PERIOD);
-        for (struct file *file = fs->files.open, *next; file; file = next) {
+        for (struct file *file = fs->files->open, *next; file; file = next) {
             file->refs++;
             if (file->mapping && !id_is_alias(file->id) && host_pages_are_mapped(file->mapping->cache))
                 follow(file);
@@ -680,7 +681,7 @@ static void follow_task(struct fs *fs, void *unused)
             file_put(file);
         }
     }
-    fs->files.is_following = false;
+    fs->mappings->is_following = false;
 }
 
 /* Completes `m`, which has a cache. */
@@ -697,17 +698,17 @@ static err_t attach(struct file *file, struct mapping m)
         return err;
     }
     m.cleaned_at = host_now();
-    m.period_lease = fs->lease.generation;
+    m.period_lease = fs->lease->generation;
     m.basis = mapping_basis_now(file);
     m.cleaned_edits = file->edits;
     file->mapping = memcpy(allocate(sizeof m), &m, sizeof m);
     file->refs++;
-    fs->files.mappings++;
-    if (!fs->files.is_tending)
+    fs->mappings->count++;
+    if (!fs->mappings->is_tending)
         host_spawn(fs, tend_task, NULL);
-    if (!fs->files.is_following)
+    if (!fs->mappings->is_following)
         host_spawn(fs, follow_task, NULL);
-    fs->files.is_tending = fs->files.is_following = true;
+    fs->mappings->is_tending = fs->mappings->is_following = true;
     return E_OK;
 }
 
@@ -743,7 +744,7 @@ static err_t set_origin(struct file *file, struct origin origin, bool is_shared)
     struct mapping *m = file->mapping;
     const struct writer before = m->origin.writer;
     if (m->has_stores && memcmp(&before, &origin.writer, sizeof before) != 0) {
-        TRY(file_commit_stores(file));
+        TRY(mapping_commit_stores(file));
         if (is_shared && before.task != origin.writer.task) {
             const err_t err = journal_abandon_for(file->fs, before, deed);
             TRY(err == E_STALE_FENCE ? E_OK : err);

@@ -48,6 +48,11 @@ struct mapping_request {
     struct origin origin;
 };
 
+struct mappings {
+    uint64_t count;
+    bool is_tending, is_following;
+};
+
 /* For the host. This creates or refreshes file->mapping, whose cache the caller maps before it releases the mutex. */
 err_t mapping_open(const struct opener *o, const struct mapping_request *request);
 /* Creates file->mapping with an earlier server's cache, which has no pages and ends at notes->high. After an error, the
@@ -64,6 +69,10 @@ void mapping_resized(struct file *file, bool is_truncation);
 void mapping_lose_writes(struct file *file);                    /* after their commit has failed */
 void mapping_note(const struct file *file, bool is_committing); /* when its notes may have changed */
 void mapping_add_stores(const struct file *file, uint64_t offset, uint8_t *to, size_t bytes); /* to what was read */
+/* Commits the stores, if there are any. They stay after a failure, so only the caller learns of it. */
+err_t mapping_commit_stores(struct file *file);
+void mapping_leave_stores(struct file *file); /* before an unlock, after their commit has failed. It is mapped */
+bool mapping_is_of_task(const struct file *file, uint64_t task);
 
 /* The steps of a commit. The first marks the pages that were stored to, and returns whether there are any. */
 bool mapping_mark_stores(struct file *file);

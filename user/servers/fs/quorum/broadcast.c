@@ -1,6 +1,5 @@
 /* The asker's side. broadcast.h has the rules. */
 #include "quorum/broadcast.h"
-#include "mappings/kept_states.h"
 #include "quorum/lease.h"
 
 #define MERGERS_TRIED    2u
@@ -132,7 +131,7 @@ static uint32_t choose_merger(const struct fs *fs, const struct node_set *candid
 {
     for (uint32_t i = fs->roster ? fs->roster->current.count : 0; i > 0; i--) {
         const uint32_t node = fs->roster->current.at[i - 1].node;
-        if (node_set_has(candidates, node) && !node_set_has(&fs->rpc.suspects, node))
+        if (node_set_has(candidates, node) && !node_set_has(&fs->rpc->suspects, node))
             return node;
     }
     return 0;
@@ -155,7 +154,7 @@ static bool ask_merger(struct broadcast *b)
         if (!err)
             return true;
         if (err == E_TIMED_OUT)
-            node_set_add(&fs->rpc.suspects, call.node);
+            node_set_add(&fs->rpc->suspects, call.node);
         node_set_remove(&candidates, call.node);
     }
     return false;

@@ -14,7 +14,7 @@
  * 5. A server may be asked twice. */
 #pragma once
 
-#include "fs.h"
+#include "peers/rpc.h"
 
 #define GROUP_NODES    32u    /* consecutive numbers, so that the forwarders and their connections stay the same */
 #define RELAY_PATIENCE SECOND /* of a merger or a forwarder, for one server */
@@ -34,6 +34,13 @@ struct broadcast {
     struct slice items;
     struct node_set unanswered;
     struct array is_found; /* a bool for each item */
+};
+
+struct relay {
+    struct queue to_merge;
+    uint32_t forwards, rounds; /* tasks */
+    bool is_gathering;         /* the newest round has yet to take its questions */
+    uint64_t next_round_at;
 };
 
 /* Blocks. Adds the items that any server repeats to `found`. `silent` gets the servers that have not answered. */

@@ -35,15 +35,15 @@ bool value_same(const struct value *a, const struct value *b)
 
 __attribute__((noinline)) static void make_recent(struct fs *fs)
 {
-    fs->registers.recent_count = larger(smaller(host_memory_bytes() / RECENT_SLOT_BYTES, RECENT_MAX), RECENT_MIN) | 1;
-    fs->registers.recent = allocate(fs->registers.recent_count * sizeof(struct value *));
+    fs->registers->recent_count = larger(smaller(host_memory_bytes() / RECENT_SLOT_BYTES, RECENT_MAX), RECENT_MIN) | 1;
+    fs->registers->recent = allocate(fs->registers->recent_count * sizeof(struct value *));
 }
 
 static struct value **recent_slot(struct fs *fs, uint64_t id)
 {
-    if (!fs->registers.recent)
+    if (!fs->registers->recent)
         make_recent(fs);
-    return &fs->registers.recent[id % fs->registers.recent_count];
+    return &fs->registers->recent[id % fs->registers->recent_count];
 }
 
 /* Inlined, it would make every search save registers. */
@@ -117,9 +117,9 @@ struct value *register_cached(struct fs *fs, uint64_t id)
 {
     struct value *value = *recent_slot(fs, id);
     if (!value || value->id != id)
-        value = *find_kept(&fs->registers.kept, id);
+        value = *find_kept(&fs->registers->kept, id);
     if (!value)
-        value = *find_kept(&fs->registers.leased, id);
+        value = *find_kept(&fs->registers->leased, id);
     if (!value)
         return NULL;
     value->used = true;
@@ -128,14 +128,14 @@ struct value *register_cached(struct fs *fs, uint64_t id)
 
 void register_cache(struct fs *fs, struct value *value)
 {
-    struct value *kept = take_kept(&fs->registers.kept, value->id), **recent = recent_slot(fs, value->id);
+    struct value *kept = take_kept(&fs->registers->kept, value->id), **recent = recent_slot(fs, value->id);
     ASSERT(!value->lease.taken); /* a recall finds only cached values */
     value_hold(value);
     if (kept) {
-        add_kept(&fs->registers.kept, value);
+        add_kept(&fs->registers->kept, value);
         value_drop(kept);
     } else {
-        struct value *leased = take_kept(&fs->registers.leased, value->id), *evicted = *recent;
+        struct value *leased = take_kept(&fs->registers->leased, value->id), *evicted = *recent;
         *recent = value;
         value_drop(leased);
         value_drop(evicted);
@@ -155,14 +155,14 @@ void register_keep(struct fs *fs, uint64_t id)
 {
     struct value *value = take_recent(fs, id);
     if (!value)
-        value = take_kept(&fs->registers.leased, id);
+        value = take_kept(&fs->registers->leased, id);
     if (value)
-        add_kept(&fs->registers.kept, value);
+        add_kept(&fs->registers->kept, value);
 }
 
 void register_keep_leased(struct fs *fs, uint64_t id)
 {
     struct value *value = take_recent(fs, id);
     if (value)
-        add_kept(&fs->registers.leased, value);
+        add_kept(&fs->registers->leased, value);
 }

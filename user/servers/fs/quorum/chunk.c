@@ -5,11 +5,11 @@
  * 2. A chunk is durable on a quorum before an inode names it.
  * 3. A chunk is deleted only when no inode names it or ever can (heal/collect.c). */
 #include "quorum/chunk.h"
-#include "heal/heal.h"
+#include "quorum/fanout.h"
+#include "quorum/garbage.h"
+#include "store/chunks.h"
+#include "store/drives.h"
 
-#define UPLOADS_MIN        8u
-#define UPLOADS_MAX        64u
-#define BYTES_PER_UPLOAD   (8u << 20) /* of the server's memory */
 #define UPLOAD_TIME        (HEDGE_DELAY / 2)
 #define PREFETCH_KEPT      SECOND /* at least, so that many readers do not displace each other's */
 #define STRAGGLER_PATIENCE (2 * SECOND)
@@ -23,35 +23,6 @@ struct upload {
 static uint64_t id_of(const struct buffer *chunk)
 {
     return ((const struct chunk_header *)chunk->data)->id;
-}
-
-static uint64_t checksum_of(const struct buffer *chunk)
-{
-    const struct slice summed = slice_from(buffer_slice(chunk), sizeof(uint64_t));
-    if (summed.bytes < CHUNK_BYTES)
-        return checksum(summed, 0);
-    return host_checksum(summed);
-}
-
-struct buffer *chunk_make(struct chunk_header header, struct slice data)
-{
-    ASSERT(data.bytes > 0 && data.bytes <= CHUNK_BYTES);
-    header.version = CHUNK_VERSION;
-    struct buffer *chunk = buffer_join(SLICE_OF(header), data);
-    ((struct chunk_header *)chunk->data)->checksum = checksum_of(chunk);
-    return chunk;
-}
-
-bool chunk_is_valid(const struct buffer *chunk, uint64_t id)
-{
-    struct chunk_header header;
-    return slice_get(buffer_slice(chunk), &header, sizeof header) && header.version == CHUNK_VERSION &&
-           header.id == id && chunk_data(chunk).bytes <= CHUNK_BYTES && header.checksum == checksum_of(chunk);
-}
-
-struct slice chunk_data(const struct buffer *chunk)
-{
-    return slice_from(buffer_slice(chunk), sizeof(struct chunk_header));
 }
 
 uint64_t delta_base(const struct buffer *delta)
@@ -69,7 +40,7 @@ struct slice delta_patches(const struct buffer *delta)
 /* Puts the chunk first, and evicts the entry at `slot`. */
 static void cache_promote(struct fs *fs, struct buffer *chunk, uint32_t slot)
 {
-    struct buffer **cache = fs->chunks.cache;
+    struct buffer **cache = fs->chunks->cache;
     buffer_hold(chunk);
     buffer_drop(cache[slot]);
     for (; slot > 0; slot--)
@@ -137,21 +108,16 @@ static void finish_oldest(struct fs *fs, struct uploads *uploads)
         }
     }
     uploads->first = upload->next;
-    fs->chunks.uploading--;
+    fs->chunks->uploading--;
     fanout_end(&upload->put);
     release(upload);
-}
-
-uint32_t uploads_max(void)
-{
-    return (uint32_t)smaller(larger(host_memory_bytes() / BYTES_PER_UPLOAD, UPLOADS_MIN), UPLOADS_MAX);
 }
 
 /* Other requests queue behind the uploads. So more may be in flight only while each is done within UPLOAD_TIME. */
 static void make_room(struct fs *fs, struct uploads *uploads)
 {
-    uint32_t *extra = &fs->chunks.extra_uploads;
-    while (uploads->first && fs->chunks.uploading > UPLOADS_MIN + *extra) {
+    uint32_t *extra = &fs->chunks->extra_uploads;
+    while (uploads->first && fs->chunks->uploading > UPLOADS_MIN + *extra) {
         const uint64_t started = uploads->first->put.started;
         finish_oldest(fs, uploads);
         if (host_now() - started > UPLOAD_TIME) {
@@ -171,10 +137,10 @@ void uploads_add(struct fs *fs, struct uploads *uploads, struct buffer *chunk)
         lingering += (*link)->lingers;
     *link = allocate(sizeof **link);
     (*link)->lingers = true;
-    fs->chunks.uploading++;
+    fs->chunks->uploading++;
     cache_promote(fs, chunk, CACHED_CHUNKS - 1);
     start_put(&(*link)->put, fs, chunk, true);
-    if (lingering >= (UPLOADS_MIN + fs->chunks.extra_uploads) / 2)
+    if (lingering >= (UPLOADS_MIN + fs->chunks->extra_uploads) / 2)
         end_lingering(fs, uploads);
     make_room(fs, uploads);
 }
@@ -255,13 +221,13 @@ err_t chunk_fetch_garbage(struct fs *fs, uint64_t id, struct buffer **chunk)
 
 static size_t prefetched_count(const struct fs *fs)
 {
-    return fs->chunks.prefetched.bytes / sizeof(struct fanout *);
+    return fs->chunks->prefetched.bytes / sizeof(struct fanout *);
 }
 
 /* Its index, or else the count. */
 static size_t find_prefetch(const struct fs *fs, uint64_t id)
 {
-    struct fanout *const *all = fs->chunks.prefetched.at;
+    struct fanout *const *all = fs->chunks->prefetched.at;
     size_t index = 0;
     while (index < prefetched_count(fs) && all[index]->header.object != id)
         index++;
@@ -270,8 +236,8 @@ static size_t find_prefetch(const struct fs *fs, uint64_t id)
 
 static struct fanout *remove_prefetch(struct fs *fs, size_t index)
 {
-    struct fanout **all = fs->chunks.prefetched.at, *get = all[index];
-    fs->chunks.prefetched.bytes -= sizeof(struct fanout *);
+    struct fanout **all = fs->chunks->prefetched.at, *get = all[index];
+    fs->chunks->prefetched.bytes -= sizeof(struct fanout *);
     memmove(all + index, all + index + 1, (prefetched_count(fs) - index) * sizeof(struct fanout *));
     return get;
 }
@@ -288,13 +254,13 @@ bool chunk_prefetch(struct fs *fs, uint64_t id)
     if (host_cache_has(fs, id) || find_prefetch(fs, id) < prefetched_count(fs))
         return true;
     if (prefetched_count(fs) >= 2ull * uploads_max()) {
-        if (host_now() - (*(struct fanout **)fs->chunks.prefetched.at)->started < PREFETCH_KEPT)
+        if (host_now() - (*(struct fanout **)fs->chunks->prefetched.at)->started < PREFETCH_KEPT)
             return false;
         end_prefetch(remove_prefetch(fs, 0));
     }
     struct fanout *get = allocate(sizeof *get);
-    array_add(&fs->chunks.prefetched, (struct slice){&get, sizeof(struct fanout *)});
-    fs->chunks.prefetches++;
+    array_add(&fs->chunks->prefetched, (struct slice){&get, sizeof(struct fanout *)});
+    fs->chunks->prefetches++;
     fanout_begin(get, fs, RPC_GET, id, NULL);
     fanout_send_next(get);
     return true;
@@ -313,9 +279,9 @@ static bool take_prefetched(struct fs *fs, uint64_t id, struct buffer **chunk)
 
 err_t chunk_read(struct fs *fs, uint64_t id, struct buffer **chunk)
 {
-    for (uint32_t i = 0; i < CACHED_CHUNKS && fs->chunks.cache[i]; i++) {
-        if (id_of(fs->chunks.cache[i]) == id) {
-            *chunk = buffer_hold(fs->chunks.cache[i]);
+    for (uint32_t i = 0; i < CACHED_CHUNKS && fs->chunks->cache[i]; i++) {
+        if (id_of(fs->chunks->cache[i]) == id) {
+            *chunk = buffer_hold(fs->chunks->cache[i]);
             cache_promote(fs, *chunk, i);
             return E_OK;
         }
@@ -344,7 +310,7 @@ static void note_missed_deletes(const struct fanout *f)
 {
     for (uint32_t i = 0; i < f->placement.count; i++)
         if (f->sent >> i & 1 && f->calls[i].err)
-            node_set_add(&f->fs->rpc.missed_deletes, f->placement.replicas[i].node);
+            node_set_add(&f->fs->rpc->missed_deletes, f->placement.replicas[i].node);
 }
 
 static void delete_chunks(struct fs *fs, struct slice ids)

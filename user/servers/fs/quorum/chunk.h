@@ -1,4 +1,4 @@
-/* Immutable, checksummed chunks. A chunk is a buffer that starts with a struct chunk_header.
+/* Immutable, checksummed chunks.
  * uploads_add, chunks_delete and the functions that return an err_t block. */
 #pragma once
 
@@ -6,6 +6,15 @@
 
 /* Set in a manifest on the id of a delta, which stands for itself and its base. See files/contents/patch.h. */
 #define CHUNK_DELTA (1ull << 63)
+
+#define CACHED_CHUNKS 24u
+
+struct chunks {
+    struct buffer *cache[CACHED_CHUNKS]; /* most recently used first */
+    uint32_t uploading, extra_uploads;   /* in flight; that may be, beyond the least */
+    struct array prefetched;             /* struct fanout *, the oldest first */
+    uint32_t prefetches;
+};
 
 static inline uint64_t chunk_id(uint64_t reference)
 {
@@ -19,15 +28,9 @@ struct uploads {
     bool is_impatient; /* on a full disk it does not wait for the reaper */
 };
 
-/* Both block if the chunk is full. */
-struct buffer *chunk_make(struct chunk_header header, struct slice data);
-bool chunk_is_valid(const struct buffer *chunk, uint64_t id);
-struct slice chunk_data(const struct buffer *chunk); /* empty for NULL */
-
 uint64_t delta_base(const struct buffer *delta);
 struct slice delta_patches(const struct buffer *delta); /* empty for NULL */
 
-uint32_t uploads_max(void); /* in flight from this server */
 /* Takes the chunk. Blocks only while too many are in flight. */
 void uploads_add(struct fs *fs, struct uploads *uploads, struct buffer *chunk);
 /* Returns once all are durable on a quorum. */

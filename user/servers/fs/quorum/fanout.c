@@ -1,5 +1,5 @@
 /* One request to the replicas of an object. */
-#include "fs.h"
+#include "quorum/fanout.h"
 
 void fanout_begin(struct fanout *f, struct fs *fs, enum rpc_op op, uint64_t object, struct buffer *body)
 {

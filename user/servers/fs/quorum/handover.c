@@ -35,7 +35,7 @@ static err_t ask(struct fs *fs, uint32_t node, const struct value *value)
     rpc_end(fs, &call);
     buffer_drop(body);
     if (err == E_TIMED_OUT)
-        node_set_add(&fs->rpc.suspects, node);
+        node_set_add(&fs->rpc->suspects, node);
     return err;
 }
 
@@ -44,7 +44,7 @@ static bool is_overtaken_here(struct fs *fs, const struct value *value)
 {
     const uint64_t deadline = host_now() + HEDGE_DELAY;
     while (register_is_claimed(fs, value->id) && host_now() < deadline)
-        host_wait(&fs->registers.unclaimed, deadline);
+        host_wait(&fs->registers->unclaimed, deadline);
     struct value *cached = register_cached(fs, value->id);
     const bool is_overtaken = cached && cached->history.version > value->history.version;
     value_drop(cached);
@@ -60,7 +60,7 @@ err_t handover_request(struct fs *fs, const struct value *value, bool is_shared)
         return E_OK;
     if (writer == fs->node)
         return is_turn_of_another(value, fs->node) ? E_BUSY : E_OK;
-    if (node_set_has(&fs->rpc.suspects, writer) || !fs_has_level(fs, LEVEL_HANDOVERS))
+    if (node_set_has(&fs->rpc->suspects, writer) || !fs_has_level(fs, LEVEL_HANDOVERS))
         return E_OK;
     const err_t err = ask(fs, writer, value);
     struct value *cached = err ? NULL : cached_under(fs, value->id, value->ballot);
@@ -103,7 +103,7 @@ err_t handover_serve(struct fs *fs, const struct envelope *request)
     struct handover body;
     if (!slice_get(buffer_slice(request->body), &body, sizeof body))
         return E_BAD_MESSAGE;
-    node_set_remove(&fs->rpc.suspects, request->node);
+    node_set_remove(&fs->rpc->suspects, request->node);
     struct value *cached = register_cached(fs, request->header.object);
     err_t err = E_NOT_FOUND;
     if (cached)

@@ -16,6 +16,7 @@
  *    protected only while the old holder cannot reach that service. From format level 7 on, the tables keep a
  *    reserve for these locks (FILE_LEASE_PREFIX). */
 #include "quorum/lease.h"
+#include "peers/roster.h"
 
 #define LEASE_KIND "node"
 
@@ -26,20 +27,20 @@ static struct lock_name lease_name(const struct fs *fs)
 
 static void note_loss(struct fs *fs, uint64_t fence)
 {
-    if (fs->lease.grant.fence != fence)
+    if (fs->lease->grant.fence != fence)
         return;
-    fs->lease.grant.fence = 0;
-    fs->lease.epoch = 0;
-    fs->lease.generation++;
+    fs->lease->grant.fence = 0;
+    fs->lease->epoch = 0;
+    fs->lease->generation++;
 }
 
 void lease_end_if_unavailable(struct fs *fs)
 {
-    if (!fs->lease.unavailable)
+    if (!fs->lease->unavailable)
         return;
-    fs->lease.unavailable = false;
-    fs->lease.generation++;
-    host_wake(&fs->lease.changed);
+    fs->lease->unavailable = false;
+    fs->lease->generation++;
+    host_wake(&fs->lease->changed);
 }
 
 /* A grant continues the generation of an unavailable lease only if no epoch has begun unnoticed. */
@@ -47,10 +48,10 @@ static err_t request_lock(struct fs *fs, struct grant *grant)
 {
     const uint32_t epoch = fs->roster->epoch;
     const err_t err = host_lock(fs, lease_name(fs), false, host_now() + PATIENCE, grant);
-    if (fs->lease.unavailable && err != E_FULL && (err || roster_refresh(fs) != E_OK))
+    if (fs->lease->unavailable && err != E_FULL && (err || roster_refresh(fs) != E_OK))
         lease_end_if_unavailable(fs);
-    fs->lease.unavailable = err == E_FULL && epoch == fs->roster->epoch;
-    host_wake(&fs->lease.changed);
+    fs->lease->unavailable = err == E_FULL && epoch == fs->roster->epoch;
+    host_wake(&fs->lease->changed);
     return err;
 }
 
@@ -58,7 +59,7 @@ void lease_task(struct fs *fs, void *unused)
 {
     for (bool was_full = false;;) {
         struct grant grant;
-        ASSERT(!fs->lease.grant.fence && !fs->lease.epoch); /* rule 1 */
+        ASSERT(!fs->lease->grant.fence && !fs->lease->epoch); /* rule 1 */
         const err_t err = request_lock(fs, &grant);
         if (err == E_FULL && !was_full)
             host_log_warning(fs,
@@ -68,11 +69,11 @@ void lease_task(struct fs *fs, void *unused)
             host_log(fs, "this node's writes are fully fenced again");
         was_full = err == E_FULL || (err && was_full);
         if (err) {
-            host_wait(&fs->lease.changed, host_now() + (fs->lease.unavailable ? 5 * SECOND : SECOND / 5));
+            host_wait(&fs->lease->changed, host_now() + (fs->lease->unavailable ? 5 * SECOND : SECOND / 5));
             continue;
         }
-        fs->lease.grant = grant;
-        fs->lease.epoch = 0;
+        fs->lease->grant = grant;
+        fs->lease->epoch = 0;
         host_lock_await_loss(fs, grant);
         note_loss(fs, grant.fence);
         host_unlock(fs, lease_name(fs), grant);
@@ -81,26 +82,26 @@ void lease_task(struct fs *fs, void *unused)
 
 bool lease_is_confirmed(const struct fs *fs, uint32_t generation)
 {
-    return generation == fs->lease.generation && (fs->lease.unavailable || fs->lease.epoch == fs->roster->epoch);
+    return generation == fs->lease->generation && (fs->lease->unavailable || fs->lease->epoch == fs->roster->epoch);
 }
 
 err_t lease_confirm(struct fs *fs, uint32_t generation, uint64_t deadline)
 {
     struct retry retry = {.deadline = deadline};
-    while (generation == fs->lease.generation && retry_again(&retry)) {
-        uint64_t held = fs->lease.grant.fence, newest;
+    while (generation == fs->lease->generation && retry_again(&retry)) {
+        uint64_t held = fs->lease->grant.fence, newest;
         uint32_t epoch = fs->roster->epoch;
-        if (fs->lease.unavailable) {
+        if (fs->lease->unavailable) {
             if (roster_refresh(fs) == E_OK && lease_is_confirmed(fs, generation))
                 return E_OK;
         } else if (!held) {
-            host_wait(&fs->lease.changed, deadline);
+            host_wait(&fs->lease->changed, deadline);
         } else if (host_lock_newest(fs, lease_name(fs), &newest) != E_OK) {
             continue;
         } else if (newest != held) {
             note_loss(fs, held);
-        } else if (fs->lease.grant.fence == held) {
-            fs->lease.epoch = epoch;
+        } else if (fs->lease->grant.fence == held) {
+            fs->lease->epoch = epoch;
             return E_OK;
         }
     }

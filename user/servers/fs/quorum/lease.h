@@ -9,6 +9,14 @@
 
 #include "fs.h"
 
+struct node_lease {
+    struct grant grant;
+    bool unavailable;    /* the lock table is full; see rule 4 in lease.c */
+    uint32_t generation; /* rises when the lease is lost */
+    uint32_t epoch;      /* the lease was confirmed after this epoch began */
+    struct event changed;
+};
+
 /* Holds the cluster lock that stands for this node's lease. */
 void lease_task(struct fs *fs, void *unused);
 /* Asks the lock service. E_IO: the lease of this generation has ended, or cannot be confirmed by the deadline. */

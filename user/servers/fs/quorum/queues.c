@@ -1,4 +1,5 @@
 #include "quorum/queues.h"
+#include "peers/rpc.h"
 
 #define WAIT_LIMIT     (RPC_PATIENCE / 2) /* of one request */
 #define KEEPER_TICK    (SECOND / 4)
@@ -23,10 +24,10 @@ static err_t ask(struct fs *fs, uint32_t keeper, uint64_t id, struct queue_place
     const err_t err = rpc_wait(&call, host_now() + RPC_PATIENCE);
     if (!err) {
         *place = (struct queue_place){id, host_now() + FRONT_TERM, call.id, keeper};
-        ids_set(&fs->queues.fronts, id, true);
+        ids_set(&fs->queues->fronts, id, true);
     }
     if (err == E_TIMED_OUT)
-        node_set_add(&fs->rpc.suspects, keeper);
+        node_set_add(&fs->rpc->suspects, keeper);
     rpc_end(fs, &call);
     return err;
 }
@@ -36,13 +37,13 @@ bool queues_await_front(struct fs *fs, struct queue_place *place, uint64_t id)
     if (!fs_is_crowded(fs) || (place->id == id && host_now() < place->until) || !fs_has_level(fs, LEVEL_MANY_NODES))
         return false;
     queues_leave(fs, place);
-    if (ids_contain(array_slice(&fs->queues.fronts), id))
+    if (ids_contain(array_slice(&fs->queues->fronts), id))
         return false;
     const struct placement placement = roster_place(fs->roster, id);
     const uint64_t deadline = host_now() + QUEUE_PATIENCE;
     for (uint32_t i = 0; i < placement.count && !place->keeper && host_now() < deadline;) {
         const uint32_t keeper = placement.replicas[i].node;
-        if (node_set_has(&fs->rpc.suspects, keeper) || ask(fs, keeper, id, place) != E_AGAIN)
+        if (node_set_has(&fs->rpc->suspects, keeper) || ask(fs, keeper, id, place) != E_AGAIN)
             i++;
     }
     return true;
@@ -55,7 +56,7 @@ void queues_leave(struct fs *fs, struct queue_place *place)
     struct buffer *body = buffer_join(SLICE_OF(place->call), NO_BYTES);
     rpc_notify(fs, place->keeper, (struct rpc_header){.op = RPC_QUEUE, .object = place->id}, body);
     buffer_drop(body);
-    ids_set(&fs->queues.fronts, place->id, false);
+    ids_set(&fs->queues->fronts, place->id, false);
     *place = (struct queue_place){0};
 }
 
@@ -92,25 +93,25 @@ static void drop_unused(struct array *queues)
 
 static void keeper_task(struct fs *fs, void *unused)
 {
-    for (uint64_t idle_until = host_now() + PATIENCE; fs->queues.kept.bytes || host_now() < idle_until;
+    for (uint64_t idle_until = host_now() + PATIENCE; fs->queues->kept.bytes || host_now() < idle_until;
          pause_for(KEEPER_TICK)) {
-        EACH (struct kept_queue, q, fs->queues.kept) {
+        EACH (struct kept_queue, q, fs->queues->kept) {
             advance(fs, q);
             idle_until = host_now() + PATIENCE;
         }
-        drop_unused(&fs->queues.kept);
+        drop_unused(&fs->queues->kept);
     }
-    fs->queues.has_task = false;
+    fs->queues->has_task = false;
 }
 
 static struct kept_queue *find_queue(struct fs *fs, uint64_t id)
 {
     const struct kept_queue first = {.id = id, .aged_at = host_now()};
-    EACH (struct kept_queue, q, fs->queues.kept) {
+    EACH (struct kept_queue, q, fs->queues->kept) {
         if (q->id == id)
             return q;
     }
-    return array_add(&fs->queues.kept, SLICE_OF(first));
+    return array_add(&fs->queues->kept, SLICE_OF(first));
 }
 
 void queues_serve(struct fs *fs, struct envelope *request)
@@ -124,7 +125,7 @@ void queues_serve(struct fs *fs, struct envelope *request)
         envelope_free(request);
     }
     advance(fs, q);
-    if (!fs->queues.has_task)
+    if (!fs->queues->has_task)
         host_spawn(fs, keeper_task, NULL);
-    fs->queues.has_task = true;
+    fs->queues->has_task = true;
 }

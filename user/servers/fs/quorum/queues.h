@@ -19,6 +19,12 @@ struct queue_place {
     uint32_t keeper;
 };
 
+struct queues {
+    struct array kept;   /* see queues.c */
+    struct array fronts; /* the ids for which this server is at the front */
+    bool has_task;
+};
+
 /* Blocks until the place is at the front of that register's queue, and returns whether it had to ask. Does nothing
  * unless the cluster is crowded. */
 bool queues_await_front(struct fs *fs, struct queue_place *place, uint64_t id);

@@ -19,6 +19,7 @@
  * 8. A lease holds in one epoch. While the members change, a store counts as swept only once the leases of earlier
  *    epochs have ended. The quorum of every valid lease therefore intersects every quorum that can choose a value. */
 #include "quorum/register.h"
+#include "store/grantor.h"
 
 #define LEVEL_POLL (10 * SECOND)
 
@@ -34,15 +35,15 @@ struct grantor {
 /* The result is valid until the next call. */
 static struct grantor *grantor_of(struct fs *fs, uint16_t node)
 {
-    if (node * sizeof(struct grantor) >= fs->held.grantors.bytes)
-        array_grow(&fs->held.grantors, (node + 1ull) * sizeof(struct grantor));
-    return (struct grantor *)fs->held.grantors.at + node;
+    if (node * sizeof(struct grantor) >= fs->held->grantors.bytes)
+        array_grow(&fs->held->grantors, (node + 1ull) * sizeof(struct grantor));
+    return (struct grantor *)fs->held->grantors.at + node;
 }
 
 bool leases_are_enabled(struct fs *fs)
 {
-    if (fs->level < LEVEL_READ_LEASES && host_now() >= fs->held.level_due_at) {
-        fs->held.level_due_at = host_now() + LEVEL_POLL;
+    if (fs->level < LEVEL_READ_LEASES && host_now() >= fs->held->level_due_at) {
+        fs->held->level_due_at = host_now() + LEVEL_POLL;
         return fs_has_level(fs, LEVEL_READ_LEASES);
     }
     return fs->level >= LEVEL_READ_LEASES;
@@ -108,7 +109,7 @@ void leases_take(const struct fanout *read, uint32_t agreeing, struct lease_mome
         if (read->calls[i].object != grantor_of(fs, read->placement.replicas[i].node)->serial)
             granted &= ~(1u << i);
     if (!paxos_is_quorum(read->placement.config, granted) ||
-        asked.token < fs->held.written[value->id % OWN_WRITE_SLOTS])
+        asked.token < fs->held->written[value->id % OWN_WRITE_SLOTS])
         return;
     lease.taken = fs_token(fs);
     ASSERT(asked.token < lease.taken && lease.count <= PAXOS_ACCEPTORS_MAX);
@@ -126,7 +127,7 @@ static void drop_lease(struct fs *fs, uint64_t id)
 
 void leases_give_up(struct fs *fs, uint64_t id)
 {
-    fs->held.written[id % OWN_WRITE_SLOTS] = fs_token(fs);
+    fs->held->written[id % OWN_WRITE_SLOTS] = fs_token(fs);
     drop_lease(fs, id);
 }
 

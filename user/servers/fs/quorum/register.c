@@ -10,12 +10,12 @@
  *   - In a crowded cluster, a proposal that was outbid queues for its next round, unless its value may have been
  * accepted. The history tells of that only until 16 other servers have written. */
 #include "quorum/register.h"
-#include "heal/heal.h"
 #include "quorum/chunk.h"
+#include "quorum/garbage.h"
+#include "quorum/ids.h"
 #include "quorum/lease.h"
 #include "quorum/queues.h"
-#include "snapshots/catalog.h"
-#include "snapshots/versions.h"
+#include "store/drives.h"
 
 /* A challenger skips at least this many rounds to overtake a proposer that keeps using its next ballot. */
 #define OVERTAKE_ROUNDS 4096u
@@ -77,7 +77,7 @@ static err_t remember(struct fs *fs, uint64_t id, struct paxos_ballot ballot, st
     value->id = id;
     value->ballot = ballot;
     if (!paxos_history_decode(&value->history, encoded.at, encoded.bytes) ||
-        !versions_decode(slice_from(value->encoded, paxos_history_bytes(&value->history)), value)) {
+        !fs->versioning->decode(slice_from(value->encoded, paxos_history_bytes(&value->history)), value)) {
         value_drop(value);
         return E_CORRUPT;
     }
@@ -92,7 +92,7 @@ err_t register_learn(struct fs *fs, uint64_t id, struct paxos_ballot ballot, str
     struct paxos_history history;
     if (!paxos_history_decode(&history, encoded.at, encoded.bytes))
         return E_CORRUPT;
-    fs->registers.round = larger(fs->registers.round, paxos_next(ballot).round);
+    fs->registers->round = larger(fs->registers->round, paxos_next(ballot).round);
     *value = register_cached(fs, id);
     if (*value && (*value)->history.version >= history.version)
         return E_OK;
@@ -109,7 +109,7 @@ static struct paxos_votes count_votes(const struct fanout *f)
         struct paxos_acceptor acceptor;
         if (!((granted | rejected) >> i & 1) || !slice_get(buffer_slice(f->calls[i].reply), &acceptor, sizeof acceptor))
             continue;
-        f->fs->registers.round = larger(f->fs->registers.round, acceptor.promised.round);
+        f->fs->registers->round = larger(f->fs->registers->round, acceptor.promised.round);
         votes.voters |= granted & 1u << i;
         votes.accepted[i] = acceptor.accepted;
     }
@@ -123,8 +123,8 @@ static struct slice value_in_reply(const struct fanout *f, uint32_t replica)
 
 struct paxos_ballot register_new_ballot(struct fs *fs)
 {
-    fs->registers.round = (fs->registers.round / OVERTAKE_ROUNDS + 2) * OVERTAKE_ROUNDS;
-    return (struct paxos_ballot){fs->roster->epoch, fs->registers.round, fs->incarnation};
+    fs->registers->round = (fs->registers->round / OVERTAKE_ROUNDS + 2) * OVERTAKE_ROUNDS;
+    return (struct paxos_ballot){fs->roster->epoch, fs->registers->round, fs->incarnation};
 }
 
 static void begin_phase(struct proposal *p, enum phase phase, enum rpc_op op, struct paxos_ballot ballot,
@@ -168,7 +168,7 @@ static err_t begin_accept(struct proposal *p, struct paxos_ballot ballot, struct
         return E_AGAIN;
     ASSERT(!own || !misses_cut(p));
     p->sent += own;
-    p->fs->registers.round = larger(p->fs->registers.round, paxos_next(ballot).round);
+    p->fs->registers->round = larger(p->fs->registers->round, paxos_next(ballot).round);
     leases_give_up(p->fs, p->id);
     begin_phase(p, PHASE_ACCEPT, own && p->terms.growth ? RPC_ACCEPT_GROWTH : RPC_ACCEPT, ballot, encoded);
     return E_OK;
@@ -286,7 +286,7 @@ static err_t begin_first_round(struct proposal *p)
 
 static struct claim **find_claim(struct fs *fs, uint64_t id)
 {
-    struct claim **link = &fs->registers.claims;
+    struct claim **link = &fs->registers->claims;
     while (*link && (*link)->id != id)
         link = &(*link)->next;
     return link;
@@ -313,7 +313,7 @@ static bool claim_all(struct fs *fs, struct proposal *batch, size_t count, uint6
             continue;
         if (host_now() >= deadline)
             return false;
-        host_wait(&fs->registers.unclaimed, deadline);
+        host_wait(&fs->registers->unclaimed, deadline);
         i = 0;
     }
     for (struct proposal *p = batch; p < batch + count; p++) {
@@ -386,7 +386,7 @@ static void propose(struct fs *fs, struct proposal *batch, size_t count, uint64_
         if (p->err == E_AGAIN)
             p->err = E_IO;
     }
-    host_wake(&fs->registers.unclaimed);
+    host_wake(&fs->registers->unclaimed);
     queues_leave(fs, &place);
 }
 
@@ -404,7 +404,7 @@ static void begin_change(struct fs *fs, const struct swap *swap, struct proposal
         p->change.writer |= WRITER_OF_JOINT;
     struct paxos_history history = paxos_history_extend(&p->expected->history, p->change);
     if (!p->err)
-        p->versioning = versions_plan(fs, swap);
+        p->versioning = fs->versioning->plan(fs, swap);
     array_insert(&p->versioning.prefix, 0, (struct slice){&history, paxos_history_bytes(&history)});
     p->encoded = buffer_join(array_slice(&p->versioning.prefix), swap->payload);
     array_free(&p->versioning.prefix);
@@ -428,10 +428,10 @@ static err_t prepare_for_snapshots(struct fs *fs, const struct swap *swap)
 {
     if (swap->expected && swap->expected->snapshot)
         return E_READ_ONLY;
-    if (!fs->roster->snapshots.epochs || (!versions_sees(swap) && !swap->terms.has_cut))
+    if (!fs->roster->snapshots.epochs || (!fs->versioning->sees(swap) && !swap->terms.has_cut))
         return E_OK;
     TRY(fs_reserve_ids(fs));
-    return snapshots_await_cut(fs);
+    return fs->versioning->await_cut(fs);
 }
 
 static err_t await_versions(void *context)
@@ -517,7 +517,7 @@ err_t register_create_again(struct fs *fs, struct swap first, err_t (*check)(voi
 {
     struct proposal p = {.check = check, .context = context};
     struct value *result = NULL;
-    fs->registers.round = larger(fs->registers.round, first.only.round);
+    fs->registers->round = larger(fs->registers->round, first.only.round);
     first.only = (struct paxos_ballot){0};
     first.terms.is_unseen = true; /* the first attempt may have come before a snapshot */
     begin_change(fs, &first, &p);
@@ -793,7 +793,7 @@ static void purge_if_deleted(struct fanout *f)
     bool unanimous = newest == fanout_all(f) && f->header.epoch == fs->roster->epoch && !roster_changing(fs->roster) &&
                      take_agreed(f, NULL, &value) == E_OK;
     fanout_end(f);
-    if (unanimous && !value->payload.bytes && !versions_are_kept(fs->roster, value)) {
+    if (unanimous && !value->payload.bytes && !fs->versioning->are_kept(fs->roster, value)) {
         fanout_begin(f, fs, RPC_PURGE, value->id, buffer_join(SLICE_OF(value->ballot), NO_BYTES));
         fanout_send(f, fanout_all(f));
         fanout_end(f);

@@ -3,10 +3,26 @@
  * register_new_ballot. */
 #pragma once
 
-#include "fs.h"
+#include "quorum/read_leases.h"
 
 /* Marks the writer of a joint change in a history. Its value is foreign to every node, also to the one that swapped. */
 #define WRITER_OF_JOINT (1u << 31)
+
+#define RECORD_VERSION 1u
+
+/* An inode has its enum file_kind as its type. */
+enum record_type {
+    RECORD_NONE = 0,
+    RECORD_SHARD = 16,
+    RECORD_INTENT,
+    RECORD_TRANSACTION,
+    RECORD_COUNTER,
+    RECORD_VERSIONED /* comes before any of those; see files/history/versions.c */
+};
+
+struct PACKED record_header {
+    uint8_t version, type;
+};
 
 /* A value that was chosen at some time. It is shared, and what it stands for never changes. */
 struct value {
@@ -25,9 +41,9 @@ struct value {
     struct paxos_ballot ballot;
     struct paxos_history history;
     struct slice encoded;
-    uint32_t snapshot; /* not 0: it is frozen; see snapshots/frozen.h */
+    uint32_t snapshot; /* not 0: it is frozen; see files/history/frozen.h */
     uint32_t stamp;
-    struct slice versions; /* these two: see snapshots/versions.c */
+    struct slice versions; /* these two: see files/history/versions.c */
     struct slice stored;   /* the payload as the replicas have it */
     struct slice payload;  /* of an intent of this server's successful transaction, its outcome; see files/record.c */
 };
@@ -54,6 +70,38 @@ struct swap {
     struct terms terms;
     err_t err;            /* as of register_swap */
     struct value *result; /* NULL after an error */
+};
+
+/* What a swap writes around its payload. */
+struct versioning {
+    bool is_bound; /* it may be proposed only while the roster has this cut, and takes no snapshot */
+    uint32_t cut;
+    struct array prefix;
+    struct buffer *chunk; /* the replaced value, which must be durable first; or NULL */
+};
+
+/* How values keep their earlier states for snapshots; see files/history/versions.h. */
+struct versioning_hooks {
+    bool (*decode)(struct slice stored, struct value *value);
+    bool (*sees)(const struct swap *swap);
+    struct versioning (*plan)(struct fs *fs, const struct swap *swap);
+    bool (*are_kept)(const struct roster *roster, const struct value *value);
+    err_t (*await_cut)(struct fs *fs); /* blocks until no snapshot is being taken */
+};
+
+/* A hash table of values, with clock eviction. */
+struct value_table {
+    struct value **buckets;
+    size_t bucket_count, count, bytes, hand;
+};
+
+struct registers {
+    uint64_t round;
+    struct value **recent;
+    size_t recent_count;
+    struct value_table kept, leased;
+    struct claim *claims;
+    struct event unclaimed;
 };
 
 struct value *value_of_bytes(struct slice bytes); /* of no register, with a copy as its payload */

@@ -41,19 +41,19 @@ static void forward_task(struct fs *fs, void *argument)
     broadcast_directly(&b, RELAY_PATIENCE);
     answer(&b, request, b.items);
     broadcast_end(&b);
-    fs->relay.forwards--;
+    fs->relay->forwards--;
 }
 
 /* Takes the first waiting question, and those that fit with it. */
 static struct queue take_round(struct fs *fs, struct array *items, struct node_set *nodes)
 {
-    struct queue waiting = fs->relay.to_merge, round = {0};
-    fs->relay.to_merge = (struct queue){0};
+    struct queue waiting = fs->relay->to_merge, round = {0};
+    fs->relay->to_merge = (struct queue){0};
     for (struct envelope *request = queue_pop(&waiting); request; request = queue_pop(&waiting)) {
         const struct relayed_question question = question_of(request);
         const bool fits = !round.first || (question.op == question_of(round.first).op &&
                                            items->bytes + items_of(request).bytes <= CHUNK_BYTES);
-        queue_push(fits ? &round : &fs->relay.to_merge, request);
+        queue_push(fits ? &round : &fs->relay->to_merge, request);
         if (fits) {
             array_add(items, items_of(request));
             node_set_unite(nodes, &question.nodes);
@@ -67,12 +67,12 @@ static void round_task(struct fs *fs, void *unused)
 {
     struct array items = {0};
     struct node_set nodes = {0};
-    while (host_now() < fs->relay.next_round_at)
-        pause_for(fs->relay.next_round_at - host_now());
+    while (host_now() < fs->relay->next_round_at)
+        pause_for(fs->relay->next_round_at - host_now());
     struct queue round = take_round(fs, &items, &nodes);
-    if (!fs->relay.to_merge.first)
-        fs->relay.next_round_at = host_now() + ROUND_INTERVAL;
-    fs->relay.is_gathering = false;
+    if (!fs->relay->to_merge.first)
+        fs->relay->next_round_at = host_now() + ROUND_INTERVAL;
+    fs->relay->is_gathering = false;
     start_round(fs);
     struct broadcast b = broadcast_begin(fs, header_of(round.first), array_slice(&items), nodes);
     broadcast_through_forwarders(&b);
@@ -84,16 +84,16 @@ static void round_task(struct fs *fs, void *unused)
     }
     broadcast_end(&b);
     array_free(&items);
-    fs->relay.rounds--;
+    fs->relay->rounds--;
     start_round(fs);
 }
 
 static void start_round(struct fs *fs)
 {
-    if (!fs->relay.to_merge.first || fs->relay.is_gathering || fs->relay.rounds == TASKS_MAX)
+    if (!fs->relay->to_merge.first || fs->relay->is_gathering || fs->relay->rounds == TASKS_MAX)
         return;
-    fs->relay.is_gathering = true;
-    fs->relay.rounds++;
+    fs->relay->is_gathering = true;
+    fs->relay->rounds++;
     host_spawn(fs, round_task, NULL);
 }
 
@@ -113,13 +113,14 @@ void relay_serve(struct fs *fs, struct envelope *request)
     const bool merges = request->header.op == RPC_MERGE;
     if (!is_valid(request)) {
         rpc_reply(fs, request, E_BAD_MESSAGE, NULL);
-    } else if (merges ? fs->relay.to_merge.bytes > (size_t)TASKS_MAX * CHUNK_BYTES : fs->relay.forwards == TASKS_MAX) {
+    } else if (merges ? fs->relay->to_merge.bytes > (size_t)TASKS_MAX * CHUNK_BYTES
+                      : fs->relay->forwards == TASKS_MAX) {
         rpc_reply(fs, request, E_BUSY, NULL);
     } else if (merges) {
-        queue_push(&fs->relay.to_merge, request);
+        queue_push(&fs->relay->to_merge, request);
         start_round(fs);
     } else {
-        fs->relay.forwards++;
+        fs->relay->forwards++;
         host_spawn(fs, forward_task, request);
     }
 }

@@ -3,7 +3,7 @@
  * A store that was rolled back to a time after its last mark does not know it (store/mark.c). That is harmless if every
  * quorum with that store has another one that voted, as it has when all replicas did. Otherwise the voters are marked
  * before their votes are used. */
-#include "fs.h"
+#include "quorum/fanout.h"
 
 #define STRAGGLER_DELAY (50 * MILLISECOND) /* beyond twice the time that the quorum took */
 

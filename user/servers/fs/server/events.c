@@ -1,7 +1,7 @@
 /* inotify.msg, and the reports of this node's changes. A change is reported before its request is answered. */
+#include "files/history/frozen.h"
 #include "files/names/directory.h"
 #include "server/name_space.h"
-#include "snapshots/frozen.h"
 
 struct name_search {
     const struct link *link;

@@ -1,7 +1,8 @@
 /* Starts the file server and its pool of workers, which grows while all of them are busy. */
-#include "mappings/paging/pager.h"
+#include "server/core/core.h"
 #include "server/name_space.h"
 #include "server/network/channel.h"
+#include "server/paging/pager.h"
 
 #include <malloc.h>
 #include <os/capture.h>
@@ -169,6 +170,7 @@ int main(void)
     mallopt(M_TRIM_THRESHOLD, 4 << 20); /* chunk buffers come and go constantly */
     vfs_has_member = vfs_cluster_has_member;
     channel_choose_cipher();
+    fs_create(&the_fs);
     tasks_lock();
     pager_resume();
     if (os_create(os_budget(), OBJECT_ENDPOINT, 0, 0, 0, &fs_endpoint) || os_publish("fs", fs_endpoint) ||

@@ -4,10 +4,10 @@
  * - A directory keeps the names that its watches know. After a change it is listed, and the differences are reported.
  *   That happens a round later, and skips names that this node has changed meanwhile: those have had their events.
  * - Only the task frees an inode, and not while it has holds. */
+#include "files/history/frozen.h"
 #include "files/names/directory.h"
 #include "heal/heal.h"
 #include "server/name_space.h"
-#include "snapshots/frozen.h"
 
 #define ROUND_PAUSE    SECOND
 #define IDLE_FACTOR    9u /* a pause is at least so many times as long as the round before it */

@@ -53,7 +53,7 @@ err_t snapshots_await_cut(struct fs *fs)
     for (uint32_t pending = fs->roster->snapshots.pending; pending; pending = fs->roster->snapshots.pending) {
         const uint64_t deadline = host_now() + CUT_PATIENCE;
         while (fs->roster->snapshots.pending == pending && host_now() < deadline) {
-            host_wait(&fs->snapshots.changed, host_now() + CUT_POLL);
+            host_wait(&fs->volume->changed, host_now() + CUT_POLL);
             if (fs->roster->snapshots.pending == pending)
                 (void)roster_refresh(fs);
         }

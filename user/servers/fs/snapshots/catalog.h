@@ -2,7 +2,12 @@
  */
 #pragma once
 
-#include "fs.h"
+#include "peers/roster.h"
+
+struct snapshot_work {
+    bool has_tasks;
+    bool has_garbage, is_releasing; /* versions in this node's store */
+};
 
 err_t snapshot_create(struct fs *fs, const char *name, enum fs_snapshot_kind kind, uint32_t *epoch);
 err_t snapshot_keep(struct fs *fs, uint32_t epoch, const char *name);
@@ -16,7 +21,8 @@ err_t snapshots_await_cut(struct fs *fs);
 void schedule_task(struct fs *fs, void *unused);
 
 /* space.c: frees what only removed snapshots had. */
-void release_task(struct fs *fs, void *unused);
+void snapshots_release(struct fs *fs); /* in the background */
+bool snapshots_are_releasing(const struct fs *fs);
 /* One step of snapshots.space. */
 err_t snapshots_measure(struct fs *fs, uint64_t *position, struct array *spaces);
 /* What each scheduled snapshot frees, if those from the epoch `first` on are removed in order and all others stay. */

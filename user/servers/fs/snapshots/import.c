@@ -12,6 +12,7 @@
 #include "files/names/links.h"
 #include "files/names/paths.h"
 #include "heal/heal.h"
+#include "quorum/ids.h"
 #include "snapshots/transfer.h"
 
 #include <abi/xattr.h>

@@ -1,8 +1,8 @@
 /* Takes the hourly and daily snapshots, and expires those and temporary ones. The lowest-numbered node that is up does
  * it. A snapshot is named after its hour or day, so it is harmless if two nodes do. */
+#include "files/history/frozen.h"
 #include "heal/heal.h"
 #include "snapshots/catalog.h"
-#include "snapshots/frozen.h"
 #include "snapshots/rotation.h"
 #include "snapshots/shortage.h"
 

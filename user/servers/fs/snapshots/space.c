@@ -3,11 +3,13 @@
  *
  * 1. A version is garbage once no snapshot has it. Its header tells, so freeing it writes nothing and needs no room.
  * 2. Its chunks go before it does, so that an interrupted release is repeated. */
+#include "files/history/holders.h"
+#include "files/history/versions.h"
 #include "heal/sweep.h"
 #include "mappings/kept_states.h"
+#include "quorum/garbage.h"
 #include "snapshots/catalog.h"
-#include "snapshots/holders.h"
-#include "snapshots/versions.h"
+#include "store/drives.h"
 
 #define RETRY_DELAY (10 * SECOND)
 #define SWEEP_DELAY (SECOND / 2) /* for the catch-up of the new epoch, which copies back a half-deleted chunk */
@@ -113,20 +115,20 @@ static bool release_pass(struct fs *fs, bool only_leading)
 }
 
 /* Each store begins with the versions whose first replica it is, so that they share the work. */
-void release_task(struct fs *fs, void *unused)
+static void release_task(struct fs *fs, void *unused)
 {
     for (uint64_t delay = RETRY_DELAY, retry_at = DEADLINE_NEVER;;) {
-        while (!fs->snapshots.has_garbage && host_now() < retry_at)
-            host_wait(&fs->snapshots.changed, retry_at);
-        delay = fs->snapshots.has_garbage ? RETRY_DELAY : 2 * delay;
-        fs->snapshots.has_garbage = false;
-        fs->snapshots.is_releasing = true;
+        while (!fs->snapshots->has_garbage && host_now() < retry_at)
+            host_wait(&fs->volume->changed, retry_at);
+        delay = fs->snapshots->has_garbage ? RETRY_DELAY : 2 * delay;
+        fs->snapshots->has_garbage = false;
+        fs->snapshots->is_releasing = true;
         pause_for(SWEEP_DELAY);
         (void)release_pass(fs, true);
         retry_at = release_pass(fs, false) ? DEADLINE_NEVER : host_now() + delay;
         reaper_resume(fs);
         reaper_flush(fs);
-        fs->snapshots.is_releasing = false;
+        fs->snapshots->is_releasing = false;
     }
 }
 
@@ -252,4 +254,20 @@ err_t snapshots_measure_expiry(struct fs *fs, uint32_t first, struct array *spac
     } while (!err && position);
     array_free(&step);
     return err;
+}
+
+/* A file system that has never had a snapshot does without their tasks. */
+void snapshots_release(struct fs *fs)
+{
+    if (!fs->snapshots->has_tasks) {
+        host_spawn(fs, release_task, NULL);
+        host_spawn(fs, schedule_task, NULL);
+    }
+    fs->snapshots->has_tasks = fs->snapshots->has_garbage = true;
+    host_wake(&fs->volume->changed);
+}
+
+bool snapshots_are_releasing(const struct fs *fs)
+{
+    return fs->snapshots->has_garbage || fs->snapshots->is_releasing;
 }

@@ -37,7 +37,3 @@ err_t export_extents(struct fs *fs, struct comparison *c);
 /* import.c */
 err_t import_create(struct fs *fs, struct slice entries);
 err_t import_change(struct fs *fs, enum transfer_change change, struct slice entry, uint64_t trash);
-
-/* fs.c */
-err_t fs_last_id_range(struct fs *fs, uint32_t *range);
-bool fs_is_restored_id(const struct fs *fs, uint64_t id); /* no server gives it out */

@@ -14,8 +14,8 @@
  * 5. A record from before the store last left the roster is *void*, and counts as absent, because the store rejoined
  *    as an empty acceptor.
  * 6. The cached ballots of a register are dropped before its record changes. */
-#include "heal/heal.h"
-#include "store/store.h"
+#include "peers/rpc.h"
+#include "store/upkeep.h"
 
 struct stored {
     uint64_t id;

@@ -3,13 +3,41 @@
  * 1. A good copy is never written over, because a power cut could garble it.
  * 2. A copy that was found corrupt counts as bad until a new one is committed and read back.
  * 3. A copy for a repair is *unconfirmed* until the next commit. An answer that counts it waits for that commit. */
-#include "heal/heal.h"
-#include "quorum/chunk.h"
-#include "snapshots/versions.h"
+#include "store/chunks.h"
+#include "store/drives.h"
 #include "store/store.h"
 
 #define BAD_CHUNKS_MAX  4096u
 #define UNCONFIRMED_MAX 1024u
+
+static uint64_t checksum_of(const struct buffer *chunk)
+{
+    const struct slice summed = slice_from(buffer_slice(chunk), sizeof(uint64_t));
+    if (summed.bytes < CHUNK_BYTES)
+        return checksum(summed, 0);
+    return host_checksum(summed);
+}
+
+struct buffer *chunk_make(struct chunk_header header, struct slice data)
+{
+    ASSERT(data.bytes > 0 && data.bytes <= CHUNK_BYTES);
+    header.version = CHUNK_VERSION;
+    struct buffer *chunk = buffer_join(SLICE_OF(header), data);
+    ((struct chunk_header *)chunk->data)->checksum = checksum_of(chunk);
+    return chunk;
+}
+
+bool chunk_is_valid(const struct buffer *chunk, uint64_t id)
+{
+    struct chunk_header header;
+    return slice_get(buffer_slice(chunk), &header, sizeof header) && header.version == CHUNK_VERSION &&
+           header.id == id && chunk_data(chunk).bytes <= CHUNK_BYTES && header.checksum == checksum_of(chunk);
+}
+
+struct slice chunk_data(const struct buffer *chunk)
+{
+    return slice_from(buffer_slice(chunk), sizeof(struct chunk_header));
+}
 
 static void set_bad(struct store *s, uint64_t id, bool is_bad)
 {

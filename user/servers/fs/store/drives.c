@@ -5,7 +5,9 @@
  * 3. The id is known only after a mount. A request for an unknown store therefore visits the drives that have yet to
  *    try.
  */
-#include "heal/sweep.h"
+#include "store/drives.h"
+#include "store/replica.h"
+#include "store/upkeep.h"
 
 #define SCAN_INTERVAL (10 * SECOND)
 
@@ -18,7 +20,7 @@ void drive_add(struct fs *fs)
     if (drive->index)
         replica_start(drive);
     if (fs->roster)
-        host_spawn(fs, sweep_task, drive);
+        host_spawn(fs, fs->upkeep->sweep_task, drive);
 }
 
 struct drive *drive_of_store(struct fs *fs, uint64_t store)
@@ -62,7 +64,7 @@ err_t drives_scan(struct fs *fs)
     const err_t err = host_disk_count(fs, &count);
     while (fs->drive_count < count) {
         drive_add(fs);
-        manager_tell(fs);
+        fs->upkeep->disk_added(fs);
     }
     return err;
 }

@@ -1,7 +1,7 @@
 /* A drive is this server's state for one disk: the queues and tasks of its store and of that store's repair. */
 #pragma once
 
-#include "quorum/rpc.h"
+#include "peers/rpc.h"
 
 #define DRIVES_MAX 32u
 

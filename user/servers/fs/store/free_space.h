@@ -7,6 +7,9 @@
 
 #include "buffer.h"
 
+#define CROWDED_PERCENT 25u /* free */
+
+struct envelope;
 struct store;
 
 enum consumer {
@@ -15,7 +18,7 @@ enum consumer {
     FOR_ACCOUNT,
     FOR_NEW_REPAIR,
     FOR_RUNNING_REPAIR,
-    FOR_MAPPED_OVERWRITE, /* by an account; see accounts/promises.c */
+    FOR_MAPPED_OVERWRITE, /* by an account; see files/accounts/promises.c */
     FOR_ADMIN
 };
 
@@ -28,6 +31,10 @@ struct free_space {
 /* The bytes that the consumer may still take. A negative result says how far the store is beyond its limit. */
 int64_t free_space_left(struct free_space space, enum consumer consumer);
 struct free_space free_space_of(struct store *s); /* a mounted one; without `repair_bytes` */
+bool free_space_is_below(struct free_space space, uint32_t percent);
+bool reserve_is_reached(struct store *s); /* a mounted one */
+/* For the replica task, before it answers the request. files/accounts/reserve.c has the protocol. */
+void reserve_warn(struct store *s, const struct envelope *request);
 
 static inline uint64_t free_space_usable(struct free_space space, enum consumer consumer)
 {

@@ -1,7 +1,8 @@
 /* Grants and recalls read leases for all stores of this node. quorum/read_leases.c has the rules.
  *
  * A node whose leases outgrow their part of its memory recalls all those of the largest holders. */
-#include "fs.h"
+#include "store/grantor.h"
+#include "store/drives.h"
 
 #define SETS_SHARE  32u /* of the server's memory */
 #define SLOTS_MIN   16u
@@ -41,7 +42,7 @@ static uint64_t *slot_of(const struct id_set *set, uint64_t id)
 
 static void set_clear(struct fs *fs, struct id_set *set)
 {
-    fs->granted.bytes -= set->capacity * sizeof *set->slots;
+    fs->granted->bytes -= set->capacity * sizeof *set->slots;
     release(set->slots);
     *set = (struct id_set){0};
 }
@@ -55,7 +56,7 @@ static void set_grow(struct fs *fs, struct id_set *set)
             *slot_of(&larger, set->slots[i]) = set->slots[i];
     set_clear(fs, set);
     *set = larger;
-    fs->granted.bytes += capacity * sizeof *set->slots;
+    fs->granted->bytes += capacity * sizeof *set->slots;
 }
 
 static void set_add(struct fs *fs, struct id_set *set, uint64_t id)
@@ -89,7 +90,7 @@ static void send_recall(struct fs *fs, struct holder *holder, uint64_t id)
     const struct recall recall = {holder->node, id, ++holder->serial, holder->until};
     struct buffer *body = buffer_join(SLICE_OF(recall.serial), NO_BYTES);
     if (host_now() < holder->until)
-        array_add(&fs->granted.recalls, SLICE_OF(recall));
+        array_add(&fs->granted->recalls, SLICE_OF(recall));
     rpc_notify(fs, holder->node, (struct rpc_header){.op = RPC_RECALL, .object = id}, body);
     buffer_drop(body);
 }
@@ -103,7 +104,7 @@ static void recall_from(struct fs *fs, struct holder *holder)
 
 void grantor_recall_all(struct fs *fs)
 {
-    EACH (struct holder, holder, fs->granted.holders) {
+    EACH (struct holder, holder, fs->granted->holders) {
         recall_from(fs, holder);
     }
 }
@@ -111,21 +112,21 @@ void grantor_recall_all(struct fs *fs)
 /* Takes from the holders that have more than an equal part. */
 static void limit_memory(struct fs *fs)
 {
-    const size_t most = host_memory_bytes() / SETS_SHARE, count = fs->granted.holders.bytes / sizeof(struct holder);
-    EACH (struct holder, holder, fs->granted.holders) {
-        if (fs->granted.bytes > most && holder->leased.capacity * sizeof(uint64_t) * count > most)
+    const size_t most = host_memory_bytes() / SETS_SHARE, count = fs->granted->holders.bytes / sizeof(struct holder);
+    EACH (struct holder, holder, fs->granted->holders) {
+        if (fs->granted->bytes > most && holder->leased.capacity * sizeof(uint64_t) * count > most)
             recall_from(fs, holder);
     }
 }
 
 static struct holder *holder_of(struct fs *fs, uint32_t node)
 {
-    EACH (struct holder, holder, fs->granted.holders) {
+    EACH (struct holder, holder, fs->granted->holders) {
         if (holder->node == node)
             return holder;
     }
     const struct holder first = {node, .serial = host_random() >> 1 | 1};
-    return array_add(&fs->granted.holders, SLICE_OF(first));
+    return array_add(&fs->granted->holders, SLICE_OF(first));
 }
 
 /* Readers must not starve a writer. */
@@ -140,7 +141,7 @@ static bool is_awaited(const struct drive *drive, uint64_t id)
 uint64_t grantor_grant(struct drive *drive, const struct envelope *read)
 {
     struct fs *fs = drive->fs;
-    struct granted_leases *all = &fs->granted;
+    struct granted_leases *all = fs->granted;
     struct leased_read body;
     if (!slice_get(buffer_slice(read->body), &body, sizeof body) || read->header.epoch != fs->roster->epoch ||
         is_awaited(drive, read->header.object))
@@ -189,7 +190,7 @@ uint64_t grantor_make_way(struct drive *drive, const struct envelope *request)
     const uint64_t id = request->header.object, now = host_now();
     const uint64_t idle_time = fs_is_in_large_cluster(fs) ? IDLE_IN_LARGE : IDLE_HOLDER;
     uint64_t until = drive->replica.unknown_leases_until;
-    EACH (struct holder, holder, fs->granted.holders) {
+    EACH (struct holder, holder, fs->granted->holders) {
         if (holder->leased.capacity && now > holder->until + idle_time) {
             set_clear(fs, &holder->leased);
             holder->serial++;
@@ -197,8 +198,8 @@ uint64_t grantor_make_way(struct drive *drive, const struct envelope *request)
         if (set_remove(&holder->leased, id) && !has_given_up(holder, request))
             send_recall(fs, holder, id);
     }
-    drop_ended_recalls(&fs->granted.recalls, now);
-    EACH (const struct recall, recall, fs->granted.recalls) {
+    drop_ended_recalls(&fs->granted->recalls, now);
+    EACH (const struct recall, recall, fs->granted->recalls) {
         if (recall->id == id || recall->id == EVERY_REGISTER)
             until = larger(until, recall->until);
     }
@@ -207,11 +208,11 @@ uint64_t grantor_make_way(struct drive *drive, const struct envelope *request)
 
 void grantor_serve_release(struct fs *fs, const struct envelope *release)
 {
-    EACH (struct recall, recall, fs->granted.recalls) {
+    EACH (struct recall, recall, fs->granted->recalls) {
         if (recall->node == release->node && recall->serial == release->header.object)
             recall->until = 0;
     }
-    drop_ended_recalls(&fs->granted.recalls, host_now());
+    drop_ended_recalls(&fs->granted->recalls, host_now());
     EACH_DRIVE (drive, fs) {
         if (drive->replica.deferred.first) {
             drive->replica.deferred_until = 0;
@@ -222,7 +223,7 @@ void grantor_serve_release(struct fs *fs, const struct envelope *release)
 
 bool grantor_has_older_leases(const struct drive *drive)
 {
-    const struct granted_leases *all = &drive->fs->granted;
+    const struct granted_leases *all = drive->fs->granted;
     const uint64_t until = all->epoch == drive->fs->roster->epoch ? all->older_until : all->until;
     return host_now() < larger(until, drive->replica.unknown_leases_until);
 }

@@ -1,12 +1,11 @@
-/* Sums the inodes of this store by payer and by group, in memory. accounts/usage.c adds up the stores.
+/* Sums the inodes of this store by payer and by group, in memory. files/accounts/usage.c adds up the stores.
  *
  * 1. There is no ledger until somebody asks. The store then counts its registers in the order of their ids, between
  *    requests. A change to a register that was counted moves the sums.
  * 2. The sums are kept apart by the inode's first replica, so they hold for one set of current members.
  * 3. The ledger is dropped when the members change, or when records may have been lost or become unreadable. */
-#include "accounts/usage.h"
-#include "snapshots/versions.h"
-#include "store/store.h"
+#include "peers/roster.h"
+#include "store/upkeep.h"
 
 #define RECENT_SLOTS  512u
 #define RECOUNT_DELAY (600 * SECOND) /* after a count that met an unreadable value */
@@ -16,16 +15,10 @@ struct sum {
     struct charge charge;
 };
 
-/* What one inode adds to the sums. */
-struct item {
-    struct charge charge;
-    uint32_t group;
-};
-
 /* Spares a change the reading of the old value. */
 struct recent {
     uint64_t id;
-    struct item item;
+    struct ledger_item item;
 };
 
 struct ledger {
@@ -36,6 +29,21 @@ struct ledger {
     struct array sums; /* by user, then by first replica */
     struct recent recent[RECENT_SLOTS];
 };
+
+void charges_add(struct array *charges, struct charge more)
+{
+    struct charge *all = charges->at;
+    size_t at = charges->bytes / sizeof more;
+    while (at && all[at - 1].user > more.user)
+        at--;
+    if (at && all[at - 1].user == more.user) {
+        for (uint32_t i = 0; i < QUOTA_RESOURCES; i++)
+            all[at - 1].amounts[i] += more.amounts[i];
+        return;
+    }
+    array_insert(charges, at * sizeof more, SLICE_OF(more));
+    charges->bytes = smaller(charges->bytes, CHARGES_MAX * sizeof more);
+}
 
 void ledger_drop(struct store *s)
 {
@@ -61,25 +69,13 @@ static uint64_t first_replica(const struct store *s, uint64_t id)
     return counts && id > RENAME_REGISTER ? p.replicas[0].store : 0;
 }
 
-static struct item item_of_value(struct slice encoded)
-{
-    struct value value = {0};
-    struct inode inode;
-    if (!paxos_history_decode(&value.history, encoded.at, encoded.bytes) ||
-        !versions_decode(slice_from(encoded, paxos_history_bytes(&value.history)), &value))
-        return (struct item){0};
-    value.payload = record_if_committed(&value);
-    return inode_decode(&value, &inode) == E_OK ? (struct item){charge_of(&inode), inode.fields.group}
-                                                : (struct item){0};
-}
-
 /* Blocks. False if the value is unreadable. */
-static bool read_item(struct store *s, uint64_t id, struct item *item)
+static bool read_item(struct store *s, uint64_t id, struct ledger_item *item)
 {
     struct slice value;
     struct buffer *record;
     const bool is_readable = acceptor_peek(s, id, &record, &value);
-    *item = item_of_value(value);
+    *item = s->fs->upkeep->item_of_value(value);
     buffer_drop(record);
     return is_readable;
 }
@@ -111,7 +107,7 @@ static void add_to_sum(struct ledger *l, uint64_t first, struct charge charge, i
         sum->charge.amounts[i] += sign * charge.amounts[i];
 }
 
-static void book(struct ledger *l, uint64_t first, struct item item, int64_t sign)
+static void book(struct ledger *l, uint64_t first, struct ledger_item item, int64_t sign)
 {
     add_to_sum(l, first, item.charge, sign);
     item.charge.user = item.group;
@@ -145,7 +141,7 @@ void ledger_change(struct store *s, uint64_t id, uint64_t first, struct slice va
     struct recent *known = recent_slot(s->ledger, id);
     ASSERT(known->id == id);
     book(s->ledger, first, known->item, -1);
-    known->item = item_of_value(value);
+    known->item = s->fs->upkeep->item_of_value(value);
     book(s->ledger, first, known->item, 1);
 }
 
@@ -165,7 +161,7 @@ void ledger_count_some(struct store *s)
     s->format->list(s, (struct selection){l->counted, 0, UINT64_MAX, SCAN_BATCH, TABLE_REGISTERS, false}, &rows);
     EACH (const struct listed, row, rows) {
         const uint64_t first = first_replica(s, row->id);
-        struct item item;
+        struct ledger_item item;
         if (first && read_item(s, row->id, &item))
             book(l, first, item, 1);
         else if (first)

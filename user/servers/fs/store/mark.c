@@ -15,6 +15,7 @@
  *
  * A store needs no mark if it is in memory or has never been a member of a roster. If the key table is too full for
  * the mark, the store logs that and serves without this protection. */
+#include "store/drives.h"
 #include "store/store.h"
 
 #define SERIES_BITS   40 /* the low bits of a stamp count the commits of one mount */

@@ -10,6 +10,7 @@
  * 4. A transfer or a discard first waits for the background transfers of its blocks (io_pool.c), and a flush waits for
  *    all background writes.
  * 5. Once the store has failed, its transfers, discards and flushes return E_IO. */
+#include "store/drives.h"
 #include "store/store.h"
 
 #define ATTEMPTS      8u

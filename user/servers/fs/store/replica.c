@@ -9,10 +9,11 @@
  * 5. A change of a leased register is deferred (quorum/read_leases.c). Other requests pass it, except
  *    the later changes of its step, which are to share its flush. */
 #include "store/replica.h"
-#include "accounts/reserve.h"
-#include "heal/heal.h"
 #include "store/format2/discards.h"
+#include "store/free_space.h"
+#include "store/grantor.h"
 #include "store/scratch.h"
+#include "store/upkeep.h"
 
 #define BATCH_REQUESTS   64u
 #define LINGER_TIME      (SECOND / 10)                /* for which a batch waits for a request that was announced */
@@ -111,7 +112,7 @@ static void prepare_store(struct replica *r)
     r->mount_after = err ? host_now() + REMOUNT_DELAY : 0;
     if (!err && s->format->version == 1 && !r->upgrades) {
         r->upgrades = true;
-        host_spawn(drive->fs, upgrade_task, drive);
+        host_spawn(drive->fs, drive->fs->upkeep->upgrade_task, drive);
     }
 }
 

@@ -1,7 +1,8 @@
 /* The task that serves requests from one store. */
 #pragma once
 
-#include "quorum/chunk.h"
+#include "store/chunks.h"
+#include "store/store.h"
 
 /* Above this the transport stops reading. Requests are rejected at twice as much. */
 static inline size_t inbox_bytes_max(void)

@@ -1,7 +1,9 @@
 /* What a store tells a survey about itself. */
-#include "accounts/reserve.h"
+#include "store/free_space.h"
+#include "store/grantor.h"
 #include "store/replica.h"
 #include "store/scratch.h"
+#include "store/upkeep.h"
 
 static struct report identify(const struct store *s)
 {
@@ -37,7 +39,7 @@ static void add_activity(const struct store *s, struct report *report)
     const struct drive *drive = s->drive;
     if (!report->row.activity)
         report->row.seconds_left = 0;
-    if (drive->sweep.wanted || s->fs->rpc.missed_write)
+    if (drive->sweep.wanted || s->fs->rpc->missed_write)
         report->row.activity = FS_REPAIR;
     if (drive->sweep.wants_scrub && !report->row.activity)
         report->row.activity = FS_SCRUB;
@@ -50,7 +52,7 @@ static void add_activity(const struct store *s, struct report *report)
         report->flags |= REPORT_IN_DOUBT;
     if (drive->sweep.unreadable || (s->state.doubt_count && drive->sweep.recall_stuck))
         report->flags |= REPORT_STUCK;
-    if (s->fs->snapshots.has_garbage || s->fs->snapshots.is_releasing)
+    if (s->fs->upkeep->is_releasing(s->fs))
         report->flags |= REPORT_RELEASING;
     if (drive->sweep.is_leading)
         report->flags |= REPORT_LEADING;

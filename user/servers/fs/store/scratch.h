@@ -6,6 +6,7 @@
  * 4. The store's task does the transfers, in its I/O workers. Nobody waits longer than PATIENCE for it. */
 #pragma once
 
+#include "store/drives.h"
 #include "store/store.h"
 
 #include <abi/scratch.h>

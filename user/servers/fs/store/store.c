@@ -15,6 +15,8 @@
  *    garbage.
  * 6. A store that has failed commits nothing until it has been closed and mounted again. */
 #include "store/store.h"
+#include "store/drives.h"
+#include "store/ledger.h"
 
 #define DISK_BYTES_MIN (8u << 20)
 #define VERSION_MAX    3u

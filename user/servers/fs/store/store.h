@@ -197,15 +197,6 @@ void doubt_everything(struct store *s);
 bool doubt_overlaps(const struct store *s, struct doubt range);
 void doubt_remove(struct store *s, struct doubt range);
 
-/* ledger.c. ledger_prepare and ledger_count_some block. */
-err_t ledger_serve(struct store *s, struct slice body, struct buffer **reply);
-/* Before a register's record is changed. ledger_change follows if that succeeds, and takes the result as `first`. */
-uint64_t ledger_prepare(struct store *s, uint64_t id, bool exists);
-void ledger_change(struct store *s, uint64_t id, uint64_t first, struct slice value);
-uint64_t ledger_due_at(const struct store *s); /* for ledger_count_some */
-void ledger_count_some(struct store *s);
-void ledger_drop(struct store *s);
-
 /* mark.c */
 err_t mark_check(struct store *s); /* blocks */
 void mark_task(struct fs *fs, void *drive);

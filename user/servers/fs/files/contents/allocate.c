@@ -6,10 +6,9 @@
  * - The check that precedes the steps reserves both for all of them. If another node takes the space all the same, the
  *   file gets its old size back, unless somebody else has changed or mapped it. */
 #include "files/contents/allocate.h"
-#include "accounts/promises.h"
-#include "accounts/quota.h"
-#include "heal/heal.h"
-#include "mappings/mapped.h"
+#include "files/accounts/promises.h"
+#include "files/accounts/quota.h"
+#include "quorum/garbage.h"
 
 #define STEP_BLOCKS (VFS_ALLOCATE_STEP / CHUNK_BYTES)
 
@@ -147,14 +146,14 @@ static err_t take_step(struct opener *o, struct origin origin, void *context)
     if (s->range->action == ALLOCATE_CHECK)
         return begin(o, s->range);
     if (s->range->action == ALLOCATE_PUNCH) /* stores may lie in holes */
-        TRY(file_commit_stores(file));
+        TRY(file->fs->mapped->commit_stores(file));
     reaper_throttle(file->fs);
     const err_t err = file_commit_chosen(file, FILE_SIZE_KEPT, choose_blocks, s, origin);
     if (s->range->action != ALLOCATE_PUNCH && err != TERM_ENDED)
         end_filling(o, s, err, origin);
     TRY(err);
     for (uint32_t i = 0; i < s->cleared_count; i++)
-        mapping_written(file, s->cleared[i].offset, (struct slice){s->zeros, s->cleared[i].bytes});
+        file->fs->mapped->written(file, s->cleared[i].offset, (struct slice){s->zeros, s->cleared[i].bytes});
     return E_OK;
 }
 

@@ -4,7 +4,8 @@
  * all its data in one commit. */
 #include "files/contents/patch.h"
 #include "files/file.h"
-#include "heal/heal.h"
+#include "quorum/garbage.h"
+#include "store/chunks.h"
 
 #define READ_AHEAD_MIN  8u /* blocks */
 #define READ_AHEAD_TIME (HEDGE_DELAY / 2)
@@ -73,7 +74,7 @@ void block_pin(struct file *file, struct block *block, uint16_t page_bit)
 {
     ASSERT(!(block->pinned & page_bit));
     if (!block->pinned) {
-        file->fs->files.pinned_blocks++;
+        file->fs->files->pinned_blocks++;
         file->counts.pinned++;
     }
     file->counts.pinned_pages++;
@@ -98,7 +99,7 @@ void blocks_prune(struct file *file)
     file->blocks.bytes = kept * sizeof(struct block);
     if (!kept)
         array_free(&file->blocks);
-    file->fs->files.pinned_blocks += counts.pinned - file->counts.pinned;
+    file->fs->files->pinned_blocks += counts.pinned - file->counts.pinned;
     file->counts = counts;
 }
 

@@ -16,36 +16,21 @@
  * 6. Stores and writes never share a commit.
  * 7. A server that finds others committing the file offers its writes for a joint commit (files/joint/joint.h). If it
  *    cannot, it gives way to the server that has the turn (quorum/handover.c), but only for a while. */
-#include "accounts/promises.h"
+#include "files/contents/commit.h"
+#include "files/accounts/promises.h"
 #include "files/joint/joint.h"
-#include "heal/heal.h"
-#include "journal/journal.h"
-#include "mappings/mapped.h"
+#include "quorum/garbage.h"
 #include "quorum/handover.h"
+#include "quorum/ids.h"
+#include "quorum/lease.h"
 
 #include <vfs/vfs.h>
 
 #define COMMIT_DELAY       SECOND
 #define BUFFERED_BYTES_MAX (2u << 20) /* on a node */
 #define APPENDED_BYTES_MAX (448u << 10)
-#define STORED_BYTES_MAX   (2u << 20) /* of memory for one commit of stores */
-#define BLOCKS_MAX         256u
 #define FENCES_MAX         8u
 #define LATECOMER_DIVISOR  4u
-
-struct commit {
-    uint32_t lease;
-    bool resizes;
-    uint64_t bytes;     /* the new size */
-    uint64_t only_from; /* unless 0, the size that the file must have for it */
-    struct origin origin;
-    struct claim_attempts claims;
-    const struct attribute_change *change; /* may be NULL */
-    bool changed, maybe_applied;
-    uint32_t joint_epoch; /* as in struct terms */
-    bool was_stale;       /* an attempt began on an old inode */
-    uint64_t gives_way_until;
-};
 
 err_t fences_add(struct slice earlier, struct fence fence, struct array *fences)
 {
@@ -88,7 +73,7 @@ static err_t swap_contents(struct file *file, const struct inode *next, struct t
     return err;
 }
 
-static err_t try_commit(struct file *file, void *context)
+err_t commit_try(struct file *file, void *context)
 {
     struct commit *commit = context;
     struct inode next = file->inode;
@@ -113,7 +98,7 @@ static err_t try_commit(struct file *file, void *context)
     if (!err && file->uploaded && file->upload_generation != next.fields.generation)
         err = blocks_upload_again(file);
     if (!err)
-        err = journal_contents(file, &next, file->counts.changed, commit->origin.writer, &commit->claims);
+        err = file->fs->journaling->contents(file, &next, file->counts.changed, commit->origin.writer, &commit->claims);
     if (!err)
         err = manifest_build(file, &change, &scratch);
     bool grows = next.data.bytes > file->inode.fields.bytes || next.patches.bytes > file->inode.patches.bytes;
@@ -134,7 +119,7 @@ static err_t try_commit(struct file *file, void *context)
 err_t file_commit_jointly(struct file *file, uint32_t epoch, bool *maybe_applied)
 {
     struct commit commit = {.origin = file->origin, .joint_epoch = epoch};
-    const err_t err = try_commit(file, &commit);
+    const err_t err = commit_try(file, &commit);
     *maybe_applied = commit.maybe_applied;
     return err;
 }
@@ -196,7 +181,7 @@ static err_t try_commit_writes(struct file *file, void *context)
     }
     if (turn && host_now() < commit->gives_way_until)
         return E_CONFLICT;
-    return try_commit(file, commit);
+    return commit_try(file, commit);
 }
 
 static void count_buffered(struct file *file)
@@ -205,8 +190,8 @@ static void count_buffered(struct file *file)
     EACH (const struct block, block, file->blocks) {
         bytes += block->data.capacity + block->ranges.capacity;
     }
-    ASSERT(file->buffered_bytes <= file->fs->files.buffered_bytes);
-    file->fs->files.buffered_bytes += bytes - file->buffered_bytes;
+    ASSERT(file->buffered_bytes <= file->fs->files->buffered_bytes);
+    file->fs->files->buffered_bytes += bytes - file->buffered_bytes;
     file->buffered_bytes = bytes;
 }
 
@@ -224,8 +209,7 @@ void write_place_set(struct write_place *written, struct write_place from)
     *written = from;
 }
 
-/* Failed writes are dropped, and every writer of the file is told. */
-static err_t end_writes(struct file *file, err_t err, bool maybe_applied)
+err_t commit_end(struct file *file, err_t err, bool maybe_applied)
 {
     array_free(&file->appended);
     blocks_clear(file, !maybe_applied);
@@ -239,7 +223,7 @@ static err_t end_writes(struct file *file, err_t err, bool maybe_applied)
         if (err == E_STALE_FENCE)
             file->fenced_failures++;
         file->last_failure = file->outcome->loss = err;
-        mapping_lose_writes(file);
+        file->fs->mapped->lose_writes(file);
     }
     outcome_drop(file->outcome);
     file->outcome = NULL;
@@ -266,14 +250,14 @@ static err_t commit_writes(struct file *file, struct commit *commit)
     file->is_committing = false;
     file->syncs = gathering_after(file->syncs, file->arrivals, began_at);
     file->arrivals = 0;
-    return end_writes(file, err, commit->maybe_applied);
+    return commit_end(file, err, commit->maybe_applied);
 }
 
 void file_drop_fenced_writes(struct file *file)
 {
     if (!file->commit_at)
         return;
-    if (file->lease != file->fs->lease.generation || term_has_ended(&file->inode, file->origin.term))
+    if (file->lease != file->fs->lease->generation || term_has_ended(&file->inode, file->origin.term))
         (void)file_commit(file);
 }
 
@@ -299,80 +283,10 @@ err_t file_commit(struct file *file)
     return commit_writes(file, &(struct commit){file->lease, .origin = file->origin});
 }
 
-/* Turns the stores of the blocks from that position on into writes, as many as one commit takes. Returns their end. */
-static size_t buffer_stores(struct file *file, size_t position)
-{
-    struct block *blocks = file->blocks.at;
-    const size_t count = file->blocks.bytes / sizeof *blocks;
-    for (size_t bytes = 0; position < count && bytes < STORED_BYTES_MAX && file->counts.changed < BLOCKS_MAX;
-         position++) {
-        mapping_buffer_stores(file, &blocks[position]);
-        bytes += blocks[position].data.capacity + blocks[position].ranges.capacity;
-    }
-    return position;
-}
-
-static err_t try_commit_stores(struct file *file, void *context)
-{
-    if (mapping_has_successor(file))
-        return E_IO;
-    return try_commit(file, context);
-}
-
-/* Between two commits, the list has exactly the pinned blocks. */
-static err_t commit_stores(struct file *file)
-{
-    const uint32_t lease = file->fs->lease.generation;
-    file_commit(file); /* writes have their own origin, and a failure drops them */
-    TRY(mapping_refresh(file));
-    for (size_t position = 0; position < file->counts.pinned;) {
-        struct commit commit = {lease, .origin = file->mapping->origin};
-        TRY(fs_reserve_ids(file->fs));
-        reaper_throttle(file->fs);
-        ASSERT(!file->commit_at && !file->counts.changed);
-        position = buffer_stores(file, position);
-        const uint64_t last = ((const struct block *)file->blocks.at)[position - 1].index;
-        file->written_ns = host_calendar_time();
-        if (file->counts.changed > 0)
-            file->edits++;
-        err_t err = E_OK;
-        if (file->counts.changed)
-            err = file_retry(file, try_commit_stores, &commit);
-        EACH (struct block, block, file->blocks) {
-            if (!err && block->stored && block->index <= last)
-                mapping_end_stores(file, block);
-            else if (err && commit.maybe_applied)
-                mapping_doubt_stores(block);
-        }
-        TRY(end_writes(file, err, commit.maybe_applied));
-    }
-    return E_OK;
-}
-
-err_t file_commit_stores(struct file *file)
-{
-    struct mapping *m = file->mapping;
-    if (!m)
-        return E_OK;
-    mapping_note(file, file->counts.pinned);
-    const struct store_basis basis = mapping_basis_now(file);
-    err_t err = E_OK;
-    if (mapping_mark_stores(file))
-        err = commit_stores(file);
-    if (!err) {
-        m->basis = basis;
-        m->is_unlocked = false;
-    }
-    m->failure = err && !mapping_yield(file) ? err : E_OK;
-    m->failed_at = file->foreign_edits;
-    mapping_note(file, false);
-    return err;
-}
-
 err_t file_commit_both(struct file *file)
 {
     file_commit(file);
-    return file_commit_stores(file);
+    return file->fs->mapped->commit_stores(file);
 }
 
 bool file_commit_and_change(struct file *file, const struct attribute_change *change, struct writer writer)
@@ -388,8 +302,8 @@ bool file_commit_and_change(struct file *file, const struct attribute_change *ch
 static err_t end_resizing(struct file *file, const struct commit *commit, err_t err)
 {
     file->edits++;
-    TRY(end_writes(file, err, true));
-    mapping_resized(file, commit->bytes != FILE_SIZE_KEPT);
+    TRY(commit_end(file, err, true));
+    file->fs->mapped->resized(file, commit->bytes != FILE_SIZE_KEPT);
     return E_OK;
 }
 
@@ -399,17 +313,18 @@ static err_t resize(struct file *file, struct commit commit)
     TRY(file_commit(file));
     if (commit.bytes <= file->inode.fields.bytes)
         promise_end(file);
-    return end_resizing(file, &commit, file_retry(file, try_commit, &commit));
+    return end_resizing(file, &commit, file_retry(file, commit_try, &commit));
 }
 
 err_t file_resize(struct file *file, uint64_t bytes, struct origin origin)
 {
-    return resize(file, (struct commit){file->fs->lease.generation, .resizes = true, .bytes = bytes, .origin = origin});
+    return resize(file,
+                  (struct commit){file->fs->lease->generation, .resizes = true, .bytes = bytes, .origin = origin});
 }
 
 err_t file_take_back(struct file *file, uint64_t from, uint64_t to)
 {
-    return resize(file, (struct commit){file->fs->lease.generation, .resizes = true, .bytes = to, .only_from = from});
+    return resize(file, (struct commit){file->fs->lease->generation, .resizes = true, .bytes = to, .only_from = from});
 }
 
 struct chosen_commit {
@@ -423,14 +338,14 @@ static err_t try_commit_chosen(struct file *file, void *context)
     struct chosen_commit *c = context;
     blocks_clear(file, false);
     TRY(c->choose(file, c->context));
-    return try_commit(file, &c->commit);
+    return commit_try(file, &c->commit);
 }
 
 err_t file_commit_chosen(struct file *file, uint64_t bytes, err_t (*choose)(struct file *, void *), void *context,
                          struct origin origin)
 {
     struct chosen_commit c = {
-        {file->fs->lease.generation, .resizes = true, .bytes = bytes, .origin = origin}, choose, context};
+        {file->fs->lease->generation, .resizes = true, .bytes = bytes, .origin = origin}, choose, context};
     ASSERT(!file->commit_at);
     TRY(fs_reserve_ids(file->fs));
     return end_resizing(file, &c.commit, file_retry(file, try_commit_chosen, &c));
@@ -448,7 +363,7 @@ err_t file_buffer_write(struct file *file, uint64_t offset, struct slice data, s
     bool appends = offset == FILE_OFFSET_OWN;
     if (!appends && offset > FILE_BYTES_MAX - data.bytes)
         return E_TOO_BIG;
-    const uint32_t lease = file->fs->lease.generation;
+    const uint32_t lease = file->fs->lease->generation;
     TRY(fs_reserve_ids(file->fs));
     if (file->commit_at && !can_join(file, appends, lease, &origin)) {
         const bool are_own = !written || written->outcome == file->outcome;
@@ -465,7 +380,7 @@ err_t file_buffer_write(struct file *file, uint64_t offset, struct slice data, s
         file->can_withdraw = written != NULL;
         file->outcome = allocate(sizeof *file->outcome);
         *file->outcome = (struct outcome){1, E_OK, OFFSET_UNKNOWN, OFFSET_UNKNOWN};
-        host_wake(&file->fs->files.dirtied);
+        host_wake(&file->fs->files->dirtied);
     }
     ASSERT(appends || !file->appended.bytes); /* rule 3 */
     err_t err = E_OK;
@@ -476,10 +391,10 @@ err_t file_buffer_write(struct file *file, uint64_t offset, struct slice data, s
     if (written)
         write_place_set(written, (struct write_place){file->outcome, file->appended.bytes});
     if (err)
-        return end_writes(file, err, false);
+        return commit_end(file, err, false);
     count_buffered(file);
-    bool due = file->fs->files.buffered_bytes > BUFFERED_BYTES_MAX || file->appended.bytes >= APPENDED_BYTES_MAX ||
-               file->counts.changed >= BLOCKS_MAX || host_now() >= file->commit_at;
+    bool due = file->fs->files->buffered_bytes > BUFFERED_BYTES_MAX || file->appended.bytes >= APPENDED_BYTES_MAX ||
+               file->counts.changed >= COMMIT_BLOCKS_MAX || host_now() >= file->commit_at;
     if (due)
         return file_commit(file);
     return E_OK;

@@ -1,6 +1,8 @@
 /* Searches and rewrites manifests. */
 #include "files/contents/tree.h"
-#include "heal/heal.h"
+#include "quorum/garbage.h"
+#include "quorum/ids.h"
+#include "store/chunks.h"
 
 static uint64_t id_at(struct slice ids, uint64_t index)
 {

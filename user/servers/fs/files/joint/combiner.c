@@ -2,8 +2,9 @@
  *
  * The combiner waits for offers as a node waits for syncs (files/gathering.h). Locks, mapped files and the writes of
  * movable tasks make no offers, and take turns instead. */
+#include "files/accounts/usage.h"
 #include "files/joint/joint.h"
-#include "heal/heal.h"
+#include "quorum/garbage.h"
 #include "quorum/handover.h"
 
 #define COMBINERS_MAX     64u /* on a server; each is a task */
@@ -47,8 +48,8 @@ static void end_offer(struct fs *fs, const struct combiner *c, struct offer *off
     if (offer->request)
         rpc_reply(fs, offer->request, verdict, encode_verdict(c, verdict == E_OK || verdict == E_CONFLICT));
     if (offer->encoded.bytes) {
-        ASSERT(cost_of(offer) <= fs->files.offered_bytes);
-        fs->files.offered_bytes -= cost_of(offer);
+        ASSERT(cost_of(offer) <= fs->joint->offered_bytes);
+        fs->joint->offered_bytes -= cost_of(offer);
     }
     array_free(&offer->encoded);
     release(offer);
@@ -219,7 +220,7 @@ static bool await_turn(struct fs *fs, struct combiner *c)
 /* Blocks. */
 static void take_step(struct fs *fs, struct combiner *c)
 {
-    if (update_inode(fs, c) != E_OK || fs->accounts.is_warned) { /* only a server that writes is warned itself */
+    if (update_inode(fs, c) != E_OK || fs->accounts->is_warned) { /* only a server that writes is warned itself */
         while (c->offers)
             end_offer(fs, c, take_offer(&c->offers), E_NOT_SUPPORTED);
         return;
@@ -240,7 +241,7 @@ static void combiner_task(struct fs *fs, void *argument)
             take_step(fs, c);
         host_wait(&c->changed, host_now() + IDLE_TIME);
     } while (c->offers);
-    struct combiner **link = &fs->files.combiners;
+    struct combiner **link = &fs->joint->combiners;
     while (*link != c)
         link = &(*link)->next;
     *link = c->next;
@@ -254,14 +255,14 @@ static void combiner_task(struct fs *fs, void *argument)
 static struct combiner *combiner_of(struct fs *fs, uint64_t id)
 {
     uint32_t count = 0;
-    for (struct combiner *c = fs->files.combiners; c; c = c->next, count++)
+    for (struct combiner *c = fs->joint->combiners; c; c = c->next, count++)
         if (c->id == id)
             return c;
     if (count == COMBINERS_MAX || !fs->roster || !file_find(fs, id))
         return NULL;
     struct combiner *c = allocate(sizeof *c);
-    *c = (struct combiner){.next = fs->files.combiners, .id = id};
-    fs->files.combiners = c;
+    *c = (struct combiner){.next = fs->joint->combiners, .id = id};
+    fs->joint->combiners = c;
     host_spawn(fs, combiner_task, c);
     return c;
 }
@@ -283,7 +284,7 @@ static void invite_own_writes(struct fs *fs, struct combiner *c)
 static bool has_room_for(const struct fs *fs, const struct offer *offer)
 {
     const size_t most = larger(host_memory_bytes() / MEMORY_SHARE, OFFERED_BYTES_MIN);
-    return !fs->files.offered_bytes || fs->files.offered_bytes + cost_of(offer) <= most;
+    return !fs->joint->offered_bytes || fs->joint->offered_bytes + cost_of(offer) <= most;
 }
 
 /* NULL if the part begins no offer. */
@@ -310,7 +311,7 @@ void combiner_serve(struct fs *fs, struct envelope *request)
         rpc_reply(fs, request, E_BAD_MESSAGE, NULL);
         return;
     }
-    node_set_remove(&fs->rpc.suspects, request->node);
+    node_set_remove(&fs->rpc->suspects, request->node);
     struct combiner *c = combiner_of(fs, request->header.object);
     if (!c) {
         rpc_reply(fs, request, E_NOT_SUPPORTED, NULL);
@@ -330,7 +331,7 @@ void combiner_serve(struct fs *fs, struct envelope *request)
         return;
     }
     if (!part.start)
-        fs->files.offered_bytes += cost_of(offer);
+        fs->joint->offered_bytes += cost_of(offer);
     array_add(&offer->encoded, bytes);
     if (offer->encoded.bytes < offer->bytes)
         rpc_reply(fs, request, E_AGAIN, NULL);

@@ -67,6 +67,11 @@ struct PACKED placement_of_offer {
     uint64_t appended_at;
 };
 
+struct joint {
+    struct combiner *combiners;
+    size_t offered_bytes; /* the memory of the offers that they hold */
+};
+
 /* offer.c. Blocks. Offers the writes on file->inode, and then adopts a newer inode if there is one. The errors are
  * those of a verdict, except that an unknown outcome gives E_IO. */
 err_t offer_writes(struct file *file, uint32_t lease);

@@ -1,6 +1,8 @@
 /* Turns offers into the writes of one commit. They take effect in the order of their list. joint.h has the rules. */
 #include "files/joint/joint.h"
-#include "heal/heal.h"
+#include "quorum/garbage.h"
+#include "quorum/ids.h"
+#include "store/chunks.h"
 
 struct merge {
     struct file file; /* is in no table, and has no mutex */

@@ -72,7 +72,7 @@ static err_t send_part(struct file *file, uint32_t node, struct offer_part part,
     rpc_end(fs, &call);
     buffer_drop(body);
     if (err == E_TIMED_OUT)
-        node_set_add(&fs->rpc.suspects, node);
+        node_set_add(&fs->rpc->suspects, node);
     return err;
 }
 
@@ -132,7 +132,7 @@ err_t offer_writes(struct file *file, uint32_t lease)
     struct fs *fs = file->fs;
     const uint64_t base_version = file->inode.value->history.version, operation = fs_token(fs);
     const uint32_t combiner = value_writer(file->inode.value);
-    if (!combiner || node_set_has(&fs->rpc.suspects, combiner))
+    if (!combiner || node_set_has(&fs->rpc->suspects, combiner))
         return E_NOT_SUPPORTED;
     TRY(confirm_lease(fs, lease));
     err_t err = send_offer(file, combiner, operation);

@@ -5,7 +5,7 @@
  * 2. An inode is deleted only after its entries. If a quorum has promised for an empty register, and the birth is still
  *    there afterwards, the inode has never existed. So a deleted inode is not created again. */
 #include "files/names/birth.h"
-#include "snapshots/frozen.h"
+#include "files/history/frozen.h"
 
 /* Followed by the encoded inode. */
 struct PACKED birth {

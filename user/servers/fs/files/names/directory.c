@@ -7,9 +7,10 @@
  * 2. A split creates the children first, and then commits the parent. Until then they are garbage.
  * 3. A split or merge ends with E_CONFLICT, so that the caller's change begins again with the new shards. */
 #include "files/names/directory.h"
+#include "files/history/frozen.h"
 #include "files/names/birth.h"
-#include "heal/heal.h"
-#include "snapshots/frozen.h"
+#include "quorum/garbage.h"
+#include "quorum/ids.h"
 
 #define DEPTH_MAX        (HASH_BITS / SHARD_BITS)
 #define LISTED_BYTES_MAX 3600u /* one more entry fits in the reply */

@@ -1,7 +1,8 @@
 /* Changes an inode's links together with their entries. */
 #include "files/names/links.h"
-#include "heal/heal.h"
-#include "snapshots/versions.h"
+#include "files/history/holders.h"
+#include "files/history/versions.h"
+#include "quorum/ids.h"
 
 #include <base/format.h>
 
@@ -72,7 +73,7 @@ static err_t commit_in_steps(struct view *view, struct inode *inode, struct link
     err_t err = view_commit(view);
     if (!err)
         unused.detail = replaced;
-    if ((!err || !view->committed) && unused.detail && reaper_drop_link(view->fs, unused, true) != E_OK)
+    if ((!err || !view->committed) && unused.detail && links_drop(view->fs, unused, true) != E_OK)
         reaper_add(view->fs, unused);
     return err;
 }
@@ -190,4 +191,57 @@ err_t links_release(struct fs *fs, uint64_t directory)
         reaper_throttle(fs);
     }
     return E_OK;
+}
+
+/* A repeated restore creates the same inodes and links again, maybe since they were queued. That changes the inode, so
+ * the answer holds for a swap of the value that was read before. */
+err_t links_confirm_unlinked(struct fs *fs, uint64_t inode, uint64_t link)
+{
+    err_t err = E_NO_ENTRY;
+    if (link && fs_is_restored_id(fs, inode))
+        err = links_require(fs, inode, link);
+    if (!err)
+        return E_EXISTS;
+    return err == E_NO_ENTRY ? E_OK : err;
+}
+
+static err_t try_drop_link(struct fs *fs, struct inode *inode, uint64_t dropped, bool is_open)
+{
+    struct array links = {0};
+    TRY(links_confirm_unlinked(fs, inode->value->id, dropped));
+    EACH (const struct link, link, inode->links) {
+        if (link->id != dropped)
+            array_add(&links, SLICE_OF(*link));
+    }
+    bool changed = links.bytes != inode->links.bytes, unlinked = !links.bytes, deletes = unlinked && !is_open;
+    inode->links = array_slice(&links);
+    if (!(dropped & LINK_HIDDEN))
+        inode_mark_changed(inode);
+    if (deletes)
+        inode->fields.header.type = RECORD_NONE;
+    struct value *written = NULL;
+    err_t err = E_OK;
+    if (changed || deletes)
+        err = inode_swap(fs, inode, HOUSEKEEPING, &written);
+    array_free(&links);
+    TRY(err);
+    if (deletes) {
+        holders_delete_contents(fs, inode, written);
+        register_forget(fs, inode->value->id);
+    }
+    value_drop(written);
+    return unlinked && is_open ? E_BUSY : E_OK;
+}
+
+err_t links_drop(struct fs *fs, struct garbage link, bool is_open)
+{
+    struct retry retry = retry_for(PATIENCE);
+    err_t err;
+    do {
+        struct inode inode;
+        TRY(inode_read(fs, link.id, &inode));
+        err = try_drop_link(fs, &inode, link.detail, is_open);
+        value_drop(inode.value);
+    } while (err == E_CONFLICT && retry_again(&retry));
+    return err;
 }

@@ -6,6 +6,7 @@
 #pragma once
 
 #include "files/names/directory.h"
+#include "quorum/garbage.h"
 
 struct hidden_name {
     char text[17];
@@ -31,3 +32,6 @@ err_t links_release(struct fs *fs, uint64_t directory);
 err_t links_require_hidden_below(struct fs *fs, uint64_t inode, uint64_t parent);
 /* E_NO_ENTRY unless the inode has the link, and that has its entry. */
 err_t links_require(struct fs *fs, uint64_t inode, uint64_t link);
+/* Deletes the inode with its last link, unless it is open (E_BUSY). */
+err_t links_drop(struct fs *fs, struct garbage link, bool is_open);
+err_t links_confirm_unlinked(struct fs *fs, uint64_t inode, uint64_t link); /* E_EXISTS: it has an entry again */

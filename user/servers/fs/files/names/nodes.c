@@ -1,6 +1,6 @@
 #include "files/names/nodes.h"
+#include "files/history/frozen.h"
 #include "files/names/birth.h"
-#include "snapshots/frozen.h"
 
 #include <layout/reserved.h>
 

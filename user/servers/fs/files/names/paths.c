@@ -2,18 +2,17 @@
  * A crash can therefore leave a link without an entry, which garbage collection removes, but never the reverse.
  * The exception is the newest inode of a shard; see birth.c. */
 #include "files/names/paths.h"
-#include "accounts/quota.h"
-#include "accounts/removals.h"
-#include "accounts/reserve.h"
-#include "files/file.h"
+#include "files/accounts/quota.h"
+#include "files/accounts/removals.h"
+#include "files/accounts/reserve.h"
+#include "files/history/frozen.h"
+#include "files/journaling.h"
 #include "files/names/birth.h"
 #include "files/names/links.h"
 #include "files/names/nodes.h"
 #include "files/names/observer.h"
 #include "files/uses.h"
-#include "heal/heal.h"
-#include "journal/journal.h"
-#include "snapshots/frozen.h"
+#include "quorum/ids.h"
 
 #define LINKS_MAX   1000u
 #define NESTING_MAX 4096u
@@ -168,7 +167,7 @@ static err_t create_at(struct view *view, const struct vfs_place *place, struct 
     if (r->caller->user)
         TRY(quota_admit_inode(view->fs, place->node.user, place->node.group, r->data.bytes));
     bool one_step = fs_has_level(view->fs, LEVEL_BIRTHS);
-    TRY(naming_begin(view, &r->change));
+    TRY(view->fs->naming->begin(view, &r->change));
     TRY(directory_make_room(view, &slot));
     if (one_step)
         TRY(birth_end(view, slot.shard));
@@ -176,14 +175,15 @@ static err_t create_at(struct view *view, const struct vfs_place *place, struct 
         TRY(view_validate(view));
     struct inode inode = new_inode(view->fs, &place->node, r->data);
     struct tenure tenure;
-    TRY(naming_create(&r->change, &slot, &inode, &tenure));
-    TRY(naming_record(&r->change));
+    TRY(view->fs->naming->create(&r->change, &slot, &inode, &tenure));
+    TRY(view->fs->naming->record(&r->change));
     TRY(view_take_turn(view, slot.shard));
     TRY(fs_reserve_ids(view->fs));
     uint64_t id = fs_take_ids(view->fs, 1);
     if (r->opening)
         r->opening->created = id;
-    struct link link = directory_set(view, &slot, id, inode.fields.header.type, naming_link_id(view->fs, &r->change));
+    struct link link =
+        directory_set(view, &slot, id, inode.fields.header.type, view->fs->naming->link_id(view->fs, &r->change));
     inode.links = SLICE_OF(link);
     TRY(view_validate(view));
     err_t err;
@@ -211,7 +211,7 @@ static err_t create_unnamed(struct view *view, const struct vfs_node *node, stru
     TRY(view_validate(view));
     if (r->caller->user)
         TRY(quota_admit_inode(view->fs, node->user, node->group, 0));
-    TRY(naming_create_unnamed(view->fs, r->caller->writer, &inode, &tenure));
+    TRY(view->fs->naming->create_unnamed(view->fs, r->caller->writer, &inode, &tenure));
     TRY(fs_reserve_ids(view->fs));
     r->opening->created = fs_take_ids(view->fs, 1);
     TRY(inode_create(view->fs, r->opening->created, &inode, &created));
@@ -265,7 +265,7 @@ static err_t detach(struct view *view, const struct slot *slot, struct path_requ
     if (r->observed)
         r->observed->is_last_link = inode_visible_links(inode) <= 1;
     bool is_kept;
-    TRY(naming_remove(view, &r->change, slot, inode, &is_kept));
+    TRY(view->fs->naming->remove(view, &r->change, slot, inode, &is_kept));
     if (is_kept)
         return E_OK;
     if (directory) {
@@ -292,9 +292,9 @@ static err_t remove_step(struct view *view, void *context)
         TRY(nodes_slot(view, &place, &slot));
         observe(r, IN_DELETE, &place.node, &place, NULL);
     }
-    TRY(naming_begin(view, &r->change));
+    TRY(view->fs->naming->begin(view, &r->change));
     TRY(detach(view, &slot, r));
-    TRY(naming_record(&r->change));
+    TRY(view->fs->naming->record(&r->change));
     directory_remove(view, &slot);
     return view_commit(view);
 }
@@ -324,11 +324,11 @@ static err_t link_step(struct view *view, void *context)
         return E_FULL;
     if (r->caller->user)
         TRY(reserve_check(view->fs));
-    TRY(naming_begin(view, &r->change));
+    TRY(view->fs->naming->begin(view, &r->change));
     TRY(directory_make_room(view, &to));
-    TRY(naming_link(view, &r->change, &to, inode));
-    TRY(naming_record(&r->change));
-    return links_commit(view, &to, inode, 0, naming_link_id(view->fs, &r->change));
+    TRY(view->fs->naming->link(view, &r->change, &to, inode));
+    TRY(view->fs->naming->record(&r->change));
+    return links_commit(view, &to, inode, 0, view->fs->naming->link_id(view->fs, &r->change));
 }
 
 /* Moves of directories all change RENAME_REGISTER, having read it before the paths. Two concurrent ones therefore
@@ -356,16 +356,16 @@ static err_t rename_step(struct view *view, void *context)
     TRY(nodes_slot(view, &pair.from, &from));
     TRY(nodes_slot(view, &pair.to, &to));
     TRY(inode_at(view, &from, &inode));
-    TRY(naming_begin(view, &r->change));
+    TRY(view->fs->naming->begin(view, &r->change));
     TRY(directory_make_room(view, &to));
     if (to.entry)
         TRY(detach(view, &to, r));
-    TRY(naming_rename(view, &r->change, &from, &to, inode));
-    TRY(naming_record(&r->change));
+    TRY(view->fs->naming->rename(view, &r->change, &from, &to, inode));
+    TRY(view->fs->naming->record(&r->change));
     if (order)
         view_mark_changed(order);
     directory_remove(view, &from);
-    return links_commit(view, &to, inode, from.entry->link, naming_link_id(view->fs, &r->change));
+    return links_commit(view, &to, inode, from.entry->link, view->fs->naming->link_id(view->fs, &r->change));
 }
 
 static err_t run_observed(struct fs *fs, err_t (*step)(struct view *, void *), struct path_request *r)
@@ -390,14 +390,14 @@ static err_t run(struct fs *fs, err_t (*step)(struct view *, void *), struct pat
         err = run_observed(fs, step, r);
     else
         err = view_run(fs, step, r);
-    naming_end(&r->change, err, !err && r->is_new ? r->found->id : 0);
+    fs->naming->end(&r->change, err, !err && r->is_new ? r->found->id : 0);
     if (r->found && inode)
         inode_decode(r->found, inode);
     else
         value_drop(r->found);
     if (!err && r->unlinked.id) {
         if (r->unlink_visible)
-            reaper_drop_link(fs, r->unlinked, true);
+            links_drop(fs, r->unlinked, true);
         reaper_add(fs, r->unlinked);
         removals_note(fs, r->unlinked_payers);
         reaper_throttle(fs);
@@ -414,7 +414,7 @@ static err_t run_creation(struct fs *fs, struct path_request *r, struct inode *i
 {
     const err_t err = run(fs, create_step, r, inode);
     const bool has_freed =
-        (err == E_FULL || err == E_QUOTA) && r->caller->user && journal_give_way(fs, r->caller->writer);
+        (err == E_FULL || err == E_QUOTA) && r->caller->user && fs->journaling->give_way(fs, r->caller->writer);
     if (err != E_FULL && !has_freed)
         return err;
     reaper_flush(fs);
@@ -451,7 +451,7 @@ err_t path_remove(struct fs *fs, const struct caller *caller, const char *path, 
         err = run(fs, remove_step, &r, NULL);
     if (err)
         return err;
-    return journal_watch_space(fs, caller->writer, 0, 0);
+    return fs->journaling->watch_space(fs, caller->writer, 0, 0);
 }
 
 err_t path_link(struct fs *fs, const struct caller *caller, const char *from, const char *to)

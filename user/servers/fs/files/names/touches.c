@@ -25,7 +25,7 @@ static err_t try_touch(struct fs *fs, struct touch touch)
 /* The first is the one that is due first. */
 static void touch_task(struct fs *fs, void *unused)
 {
-    struct array *touches = &fs->touches.pending;
+    struct array *touches = &fs->touches->pending;
     while (touches->bytes) {
         const struct touch touch = *(const struct touch *)touches->at;
         struct queue_place place = {0};
@@ -42,13 +42,13 @@ static void touch_task(struct fs *fs, void *unused)
         queues_leave(fs, &place);
     }
     array_free(touches);
-    fs->touches.has_task = false;
+    fs->touches->has_task = false;
 }
 
 void touches_add(struct fs *fs, uint64_t directory)
 {
     const struct touch touch = {directory, host_calendar_time(), host_now() + QUIET_TIME};
-    struct array *touches = &fs->touches.pending;
+    struct array *touches = &fs->touches->pending;
     size_t kept = 0;
     EACH (const struct touch, other, *touches) {
         if (other->directory != directory)
@@ -56,7 +56,7 @@ void touches_add(struct fs *fs, uint64_t directory)
     }
     touches->bytes = kept * sizeof touch;
     array_add(touches, SLICE_OF(touch));
-    if (!fs->touches.has_task)
+    if (!fs->touches->has_task)
         host_spawn(fs, touch_task, NULL);
-    fs->touches.has_task = true;
+    fs->touches->has_task = true;
 }

@@ -5,5 +5,10 @@
 
 #include "fs.h"
 
+struct touches {
+    struct array pending;
+    bool has_task;
+};
+
 /* For a change that has just left the directory's time as it was. Does not block. */
 void touches_add(struct fs *fs, uint64_t directory);

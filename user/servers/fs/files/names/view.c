@@ -1,10 +1,11 @@
 /* Runs, validates and commits optimistic operations. */
 #include "files/names/view.h"
+#include "files/history/frozen.h"
 #include "files/names/touches.h"
-#include "heal/heal.h"
 #include "quorum/handover.h"
+#include "quorum/ids.h"
+#include "quorum/lease.h"
 #include "quorum/queues.h"
-#include "snapshots/frozen.h"
 
 #define DANGLING_ATTEMPTS 6u /* a reference to a missing inode is a race at first, then damage */
 #define POLITE_ATTEMPTS   9u /* after which an operation overtakes other writers */
@@ -283,7 +284,7 @@ static void view_end(struct view *view)
 
 static err_t repeat(struct fs *fs, struct queue_place *place, err_t (*operation)(struct view *, void *), void *context)
 {
-    uint32_t lease = fs->lease.generation;
+    uint32_t lease = fs->lease->generation;
     struct retry retry = retry_for(CONTENTION_PATIENCE);
     struct view_item spare[SPARE_ITEMS];
     for (uint32_t dangling = 0; dangling < DANGLING_ATTEMPTS;) {

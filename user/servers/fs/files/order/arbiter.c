@@ -59,7 +59,7 @@ static bool is_unused(const struct permit_table *table)
 /* The link to it, which is NULL if the file has none. */
 static struct permit_table **find_table(struct fs *fs, uint64_t id)
 {
-    struct permit_table **link = &fs->files.permit_tables[id % PERMIT_BUCKETS];
+    struct permit_table **link = &fs->order->permit_tables[id % PERMIT_BUCKETS];
     while (*link && (*link)->id != id)
         link = &(*link)->next;
     return link;
@@ -417,20 +417,20 @@ static void tidy_task(struct fs *fs, void *unused)
     struct array idle = {0};
     struct node_set silent = {0};
     for (uint32_t i = 0; i < PERMIT_BUCKETS; i++)
-        find_idle_holders(&fs->files.permit_tables[i], &idle);
+        find_idle_holders(&fs->order->permit_tables[i], &idle);
     EACH (const struct idle_holder, holder, idle) {
         if (!node_set_has(&silent, holder->node) && recall_idle(fs, *holder) != E_OK)
             node_set_add(&silent, holder->node);
     }
     array_free(&idle);
-    fs->files.tidy_at = host_now() + IDLE_TIME;
+    fs->order->tidy_at = host_now() + IDLE_TIME;
 }
 
 static void tidy_if_due(struct fs *fs)
 {
-    if (host_now() < larger(fs->files.tidy_at, fs->started_at + IDLE_TIME))
+    if (host_now() < larger(fs->order->tidy_at, fs->started_at + IDLE_TIME))
         return;
-    fs->files.tidy_at = DEADLINE_NEVER;
+    fs->order->tidy_at = DEADLINE_NEVER;
     host_spawn(fs, tidy_task, NULL);
 }
 
@@ -466,7 +466,7 @@ static struct permit_table *table_for(struct fs *fs, uint64_t id, struct permit_
     struct permit_table *table = is_new ? add_table(link, id) : *link;
     if (request.is_closing && request.term >= table->term && !table->unknown_since)
         note_take_over(table);
-    else if (is_new && request.run != fs->files.as_arbiter.run && !terms_continue_earlier_runs(fs))
+    else if (is_new && request.run != fs->runs->own.run && !terms_continue_earlier_runs(fs))
         table->unknown_since = larger(fs->started_at, 1);
     table->term = (uint32_t)larger(table->term, request.term);
     return table;

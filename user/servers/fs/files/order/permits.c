@@ -7,7 +7,7 @@
 
 struct slice permits_arbiter_part(struct fs *fs)
 {
-    return fs_has_level(fs, LEVEL_WRITE_PERMITS) ? SLICE_OF(fs->files.as_arbiter) : NO_BYTES;
+    return fs_has_level(fs, LEVEL_WRITE_PERMITS) ? SLICE_OF(fs->runs->own) : NO_BYTES;
 }
 
 /* ---- asking ---- */
@@ -20,11 +20,11 @@ static bool is_same(struct arbitration a, struct arbitration b)
 static err_t try_become_arbiter(struct file *file, void *context)
 {
     const struct arbitration *replaced = context;
-    const struct arbitration closing = {file->fs->files.as_arbiter, replaced->term, true};
+    const struct arbitration closing = {file->fs->runs->own, replaced->term, true};
     struct inode next = file->inode;
     if (!is_same(arbitration_of(&next), *replaced))
         return E_OK;
-    next.arbiter = SLICE_OF(file->fs->files.as_arbiter);
+    next.arbiter = SLICE_OF(file->fs->runs->own);
     if (replaced->arbiter.node) {
         arbiter_take_over(file->fs, file->id);
         next.arbiter = SLICE_OF(closing);
@@ -63,7 +63,7 @@ static void keep_whole(struct file *file, uint8_t whole, uint32_t term, uint64_t
 {
     file->permits.whole = whole;
     file->permits.whole_until = asked_at + PERMIT_TIME;
-    file->permits.lease = file->fs->lease.generation;
+    file->permits.lease = file->fs->lease->generation;
     file->permits.term = term;
 }
 
@@ -174,7 +174,7 @@ static err_t obtain(struct file *file, struct permit_request request, uint32_t *
 bool permits_has_whole(const struct file *file, enum permit_access access)
 {
     const struct permits *permits = &file->permits;
-    return (permits->whole & access) == access && permits->lease == file->fs->lease.generation &&
+    return (permits->whole & access) == access && permits->lease == file->fs->lease->generation &&
            host_now() < permits->whole_until;
 }
 
@@ -260,7 +260,7 @@ static void give_up_permits(struct file *file)
 static err_t end_earlier_runs(struct fs *fs, uint32_t node, uint32_t run)
 {
     err_t err = E_OK;
-    for (struct file *file = fs->files.open; file; file = file->next) {
+    for (struct file *file = fs->files->open; file; file = file->next) {
         const struct arbiter_name arbiter = arbitration_of(&file->inode).arbiter;
         if (arbiter.node != node || arbiter.run == run)
             continue;
@@ -273,14 +273,14 @@ static err_t end_earlier_runs(struct fs *fs, uint32_t node, uint32_t run)
 
 static void probe_task(struct fs *fs, void *unused)
 {
-    while (fs->files.probes.first) {
-        struct queue probes = fs->files.probes;
-        fs->files.probes = (struct queue){0};
-        const err_t err = lease_confirm(fs, fs->lease.generation, host_now() + SECOND);
+    while (fs->order->probes.first) {
+        struct queue probes = fs->order->probes;
+        fs->order->probes = (struct queue){0};
+        const err_t err = lease_confirm(fs, fs->lease->generation, host_now() + SECOND);
         while (probes.first)
             rpc_reply(fs, queue_pop(&probes), err, NULL);
     }
-    fs->files.is_answering_probes = false;
+    fs->order->is_answering_probes = false;
 }
 
 void permits_serve_recall(struct fs *fs, struct envelope *request)
@@ -291,14 +291,14 @@ void permits_serve_recall(struct fs *fs, struct envelope *request)
         return;
     }
     if (request->header.epoch == RECALL_PROBE) {
-        queue_push(&fs->files.probes, request);
-        if (!fs->files.is_answering_probes)
+        queue_push(&fs->order->probes, request);
+        if (!fs->order->is_answering_probes)
             host_spawn(fs, probe_task, NULL);
-        fs->files.is_answering_probes = true;
+        fs->order->is_answering_probes = true;
         return;
     }
     struct file *file = file_find(fs, object);
-    fs->files.recalls++;
+    fs->order->recalls++;
     if (file)
         give_up_permits(file);
     if (!file || !file->commit_at) {

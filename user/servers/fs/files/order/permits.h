@@ -84,6 +84,16 @@ struct permit {
     uint32_t term; /* for the origin of the change */
 };
 
+#define PERMIT_BUCKETS 256u
+
+struct write_order {
+    uint32_t recalls; /* of the permits for any file */
+    struct queue probes;
+    bool is_answering_probes;
+    struct permit_table *permit_tables[PERMIT_BUCKETS];
+    uint64_t tidy_at; /* those tables, or later. DEADLINE_NEVER: a task is doing it */
+};
+
 /* permits.c. The inode part for a regular file that this server creates. Blocks. */
 struct slice permits_arbiter_part(struct fs *fs);
 /* Then no other node has uncommitted writes that matter for this access, unless a newer inode has another term. */

@@ -1,6 +1,5 @@
 /* Reads and begins the terms of files. terms.h has the rules. */
 #include "files/order/terms.h"
-#include "heal/heal.h"
 #include "quorum/broadcast.h"
 #include "quorum/lease.h"
 
@@ -28,7 +27,7 @@ static err_t try_begin(struct fs *fs, uint64_t id, uint32_t *term)
     struct inode inode;
     TRY(inode_read(fs, id, &inode));
     const struct arbitration before = arbitration_of(&inode);
-    const struct arbitration next = {fs->files.as_arbiter, (uint32_t)larger(before.term, *term) + 1, false};
+    const struct arbitration next = {fs->runs->own, (uint32_t)larger(before.term, *term) + 1, false};
     err_t err = E_CONFLICT;
     if (before.arbiter.node == fs->node) {
         inode.arbiter = SLICE_OF(next);
@@ -62,7 +61,7 @@ static err_t recall_earlier_runs(struct fs *fs)
 {
     const struct rpc_header header = {.op = RPC_RECALL_PERMITS,
                                       .epoch = RECALL_OF_EARLIER_RUNS,
-                                      .object = (uint64_t)fs->node << 32 | fs->files.as_arbiter.run};
+                                      .object = (uint64_t)fs->node << 32 | fs->runs->own.run};
     struct node_set servers, lost;
     if (!fs_has_level(fs, LEVEL_WRITE_TERMS))
         return E_NOT_SUPPORTED;
@@ -83,15 +82,15 @@ static err_t recall_earlier_runs(struct fs *fs)
 
 static void earlier_runs_task(struct fs *fs, void *unused)
 {
-    fs->files.earlier_runs.have_ended = recall_earlier_runs(fs) == E_OK;
-    fs->files.earlier_runs.recall_at = host_now() + RECALL_INTERVAL;
+    fs->runs->earlier_have_ended = recall_earlier_runs(fs) == E_OK;
+    fs->runs->recall_at = host_now() + RECALL_INTERVAL;
 }
 
 bool terms_continue_earlier_runs(struct fs *fs)
 {
-    if (!fs->files.earlier_runs.have_ended && host_now() >= fs->files.earlier_runs.recall_at) {
-        fs->files.earlier_runs.recall_at = DEADLINE_NEVER;
+    if (!fs->runs->earlier_have_ended && host_now() >= fs->runs->recall_at) {
+        fs->runs->recall_at = DEADLINE_NEVER;
         host_spawn(fs, earlier_runs_task, NULL);
     }
-    return fs->files.earlier_runs.have_ended;
+    return fs->runs->earlier_have_ended;
 }

@@ -18,6 +18,12 @@
 #define NO_TERM    0u /* of a change that needs no permit */
 #define FIRST_TERM 1u
 
+/* A server as the arbiter of a file; see permits.h. */
+struct PACKED arbiter_name {
+    uint16_t node;
+    uint32_t run; /* from its incarnation */
+};
+
 /* The part `arbiter` of an inode. In the first term it ends after the name, unless that term is closing. */
 struct PACKED arbitration {
     struct arbiter_name arbiter; /* its node is 0 if the file has none */
@@ -28,6 +34,12 @@ struct PACKED arbitration {
 /* As the `epoch` of RPC_RECALL_PERMITS: `object` has a node in its upper half and that node's run in its lower half.
  * The permits of its other runs end. E_BUSY: the server still has writes under them. */
 #define RECALL_OF_EARLIER_RUNS 1u
+
+struct runs {
+    struct arbiter_name own;
+    bool earlier_have_ended; /* see rule 5 */
+    uint64_t recall_at;      /* of those, or later. DEADLINE_NEVER: a task is doing it */
+};
 
 struct arbitration arbitration_of(const struct inode *inode);
 bool term_has_ended(const struct inode *inode, uint64_t term);

@@ -3,7 +3,7 @@
  *
  * A slot holds the chunk's struct buffer. The kernel may evict any page, but the pages that it has left all belong to
  * the chunk that the first one names. */
-#include "mappings/paging/pager.h"
+#include "server/paging/pager.h"
 
 #include <abi/sizes.h>
 

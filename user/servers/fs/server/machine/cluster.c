@@ -1,4 +1,5 @@
 /* What the file server asks of the kernel's cluster service: nodes, the roster, locks and its key. */
+#include "server/core/core.h"
 #include "server/server.h"
 
 #include <abi/cluster.h>

@@ -1,6 +1,7 @@
 /* The data partitions. A node without one offers memory instead, which the roster uses only if no node has a disk.
  * A drive keeps its disk: by the serial number, or without one by its place in the node's list. */
 #include "server/server.h"
+#include "store/drives.h"
 
 #include <abi/hardware.h>
 #include <base/format.h>

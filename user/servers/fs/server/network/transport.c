@@ -6,6 +6,7 @@
  *   - In a large cluster, an idle connection is *retired*. Each side sends a farewell as its last record, and reads
  * until that of the other side. So no message is lost and no call fails. Later messages take a new connection. */
 #include "server/network/channel.h"
+#include "store/drives.h"
 #include "store/replica.h"
 
 #include <idl/net.h>

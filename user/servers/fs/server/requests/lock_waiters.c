@@ -4,7 +4,7 @@
  *   - The oldest flock waiters have tasks too, and so have their places in the queue of the cluster's lock service.
  *   - A caller that holds a byte range of the file joins no line, because the first of that line may wait for it.
  *   - A waiter also waits while there is no room for another holder. */
-#include "accounts/holdings.h"
+#include "files/accounts/holdings.h"
 #include "server/server.h"
 
 #include <abi/sizes.h>

@@ -1,6 +1,6 @@
 /* See lockers.h. */
 #include "server/requests/lockers.h"
-#include "mappings/paging/pager.h"
+#include "server/paging/pager.h"
 
 struct locker {
     struct hash_link link; /* its hash is the user */

@@ -1,6 +1,7 @@
 /* Paces the calls of a user that fail for a quota, since each makes the stores count. The first one returns at once.
  * Those that follow closely return one at a time, and occupy no worker while they wait. So programs that keep trying
  * take a small part of the server's time, however many they are. */
+#include "files/accounts/usage.h"
 #include "server/server.h"
 
 #include <os/shortages.h>
@@ -33,7 +34,7 @@ static void answer_task(void *user)
 {
     struct refused_user *u = user;
     for (;;) {
-        const uint64_t gap = smaller(larger(READINGS_IN_A_GAP * the_fs.accounts.reading_time, GAP_MIN), GAP_MAX);
+        const uint64_t gap = smaller(larger(READINGS_IN_A_GAP * the_fs.accounts->reading_time, GAP_MIN), GAP_MAX);
         pause_for(smaller(gap, QUEUE_TIME / (1 + u->replies.bytes / sizeof(handle_t))));
         if (!u->replies.bytes)
             break;
@@ -47,7 +48,7 @@ static void answer_task(void *user)
 
 err_t refuse_for_quota(struct request *r, uint32_t user)
 {
-    shortages_note(&shortages, r->reply, the_fs.accounts.last_refuser == user ? SHORTAGE_QUOTA : SHORTAGE_OTHER_QUOTA);
+    shortages_note(&shortages, r->reply, the_fs.accounts->last_refuser == user ? SHORTAGE_QUOTA : SHORTAGE_OTHER_QUOTA);
     if (user == OWNER_ADMIN) /* a job server, for which other accounts wait too */
         return E_QUOTA;
     struct refused_user *u = HASH_ITEM(hash_find(&users, user), struct refused_user, link);

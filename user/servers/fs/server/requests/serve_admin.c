@@ -1,10 +1,8 @@
 /* fs.msg. */
-#include "files/file.h"
-#include "files/names/paths.h"
 #include "heal/sweep.h"
 #include "quorum/lease.h"
 #include "server/server.h"
-#include "store/store.h"
+#include "store/drives.h"
 
 #include <abi/cluster.h>
 

@@ -1,8 +1,7 @@
 /* file.msg for open files under /data. */
-#include "accounts/holdings.h"
+#include "files/accounts/holdings.h"
 #include "files/contents/allocate.h"
 #include "files/names/directory.h"
-#include "files/names/paths.h"
 #include "files/xattrs.h"
 #include "server/name_space.h"
 #include "server/requests/binds.h"

@@ -1,8 +1,8 @@
 /* directory.msg and names.msg for paths under /data. */
-#include "accounts/reserve.h"
-#include "files/names/paths.h"
+#include "files/accounts/reserve.h"
 #include "files/xattrs.h"
 #include "heal/heal.h"
+#include "quorum/garbage.h"
 #include "server/name_space.h"
 #include "server/requests/binds.h"
 

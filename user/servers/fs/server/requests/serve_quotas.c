@@ -1,5 +1,5 @@
 /* quotas.msg, and the keys that hold the limits as decimal numbers. */
-#include "accounts/quota.h"
+#include "files/accounts/quota.h"
 #include "heal/heal.h"
 #include "server/server.h"
 

@@ -1,8 +1,10 @@
 /* transfer.msg. All handlers block. */
+#include "files/history/frozen.h"
 #include "heal/heal.h"
+#include "quorum/garbage.h"
+#include "quorum/ids.h"
 #include "server/server.h"
 #include "snapshots/catalog.h"
-#include "snapshots/frozen.h"
 #include "snapshots/transfer.h"
 
 #include <abi/cluster.h>

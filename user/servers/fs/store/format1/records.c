@@ -1,4 +1,5 @@
 /* The records of format 1: rows of the index. A chunk's data has blocks of its own. */
+#include "peers/roster.h"
 #include "store/format1/format1.h"
 
 #define LOG_BYTES (4u << 20)

@@ -1,5 +1,6 @@
 /* Moves the bitmap between memory and the disk. */
 #include "store/format2/bitmap.h"
+#include "store/drives.h"
 
 #define RESIDENT_SHARE 64u /* of the server's memory, for pages */
 #define RESIDENT_MIN   4u

@@ -11,6 +11,7 @@
  * 4. Each checkpoint has a new salt, which invalidates the old log without erasing it.
  * 5. A mount takes the newer of the first two superblocks, or the third if both are bad. It copies that superblock
  *    over the others before it allocates a block. It then replays the log, takes a checkpoint and repairs the flaws. */
+#include "store/drives.h"
 #include "store/format2/discards.h"
 #include "store/format2/slots.h"
 

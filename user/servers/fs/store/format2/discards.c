@@ -1,4 +1,5 @@
 #include "store/format2/discards.h"
+#include "store/drives.h"
 #include "store/format2/slots.h"
 
 #include <abi/hardware.h>

@@ -13,9 +13,9 @@
  * 3. The data of a chunk shares the flush of its group. The last group's chunks may thus be torn, so the replay
  *    verifies them.
  * 4. Every mount ends with a checkpoint and a new salt, so no group is ever appended to a torn log. */
-#include "heal/heal.h"
-#include "quorum/chunk.h"
+#include "store/chunks.h"
 #include "store/format2/format2.h"
+#include "store/upkeep.h"
 
 /* The changes follow this header. Each is a byte that names its table, and then its cell. */
 struct PACKED group {

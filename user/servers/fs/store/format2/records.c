@@ -12,6 +12,7 @@
  *    reserve free too.
  * 4. Only the body of a chunk is written outside the log before a checkpoint. Every other record is logged whole.
  * 5. A change releases the blocks of the body that it replaces. They are not reused before the next checkpoint. */
+#include "store/drives.h"
 #include "store/format2/discards.h"
 
 #define CHANGES_MAX    1024u

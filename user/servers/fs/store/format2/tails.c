@@ -4,8 +4,8 @@
  *    deleted tail returns when its leaf is rewritten.
  * 2. A tail has one copy and is covered by its body's checksum. Moving it neither verifies nor hides corruption.
  * 3. Tails are read back from their new blocks, so a move does not put a good copy on a bad sector. */
-#include "heal/heal.h"
 #include "store/format2/format2.h"
+#include "store/upkeep.h"
 
 struct piece {
     size_t offset, bytes;

@@ -12,6 +12,7 @@
  * 4. A read that finds a flaw records it, and the next commit replaces the page.
  * 5. A lost page reads as empty, but the ids that it covers are first put in doubt (doubt.c). The page is not read
  *    again, even if its sectors recover. */
+#include "store/drives.h"
 #include "store/format2/format2.h"
 
 #define PAGE_ROOM     (BLOCK_BYTES - sizeof(uint16_t))

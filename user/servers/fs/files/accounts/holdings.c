@@ -1,0 +1,72 @@
+/* See holdings.h. A user has a row only while it holds something. */
+#include "files/accounts/holdings.h"
+#include "files/accounts/usage.h"
+
+#include <base/shares.h>
+
+struct holder {
+    uint32_t user;
+    uint64_t amounts[RESOURCES];
+};
+
+static const char *const names[RESOURCES] = {
+    [RESOURCE_LOCKS] = "file locks in /data",
+    [RESOURCE_LOCK_WAITERS] = "calls that wait for file locks in /data",
+    [RESOURCE_OPEN_FILES] = "open files in /data",
+    [RESOURCE_SHARED_MAPS] = "shared mappings of /data",
+    [RESOURCE_LENT_MAPS] = "large private mappings of /data",
+    [RESOURCE_COPIES] = "small private mappings of /data",
+    [RESOURCE_COPIED_BYTES] = "memory for private mappings of /data",
+};
+
+static struct holder *find_holder(const struct fs *fs, uint32_t user)
+{
+    EACH (struct holder, holder, fs->accounts->holders) {
+        if (holder->user == user)
+            return holder;
+    }
+    return NULL;
+}
+
+bool holding_fits(struct fs *fs, struct holding wanted, uint64_t capacity)
+{
+    struct share_use use = {.capacity = capacity};
+    EACH (const struct holder, holder, fs->accounts->holders) {
+        use.used += holder->amounts[wanted.resource];
+        if (holder->user == wanted.user)
+            use.held = holder->amounts[wanted.resource];
+    }
+    if (share_grants(wanted.user, use, wanted.amount))
+        return true;
+    host_share_refused(fs, wanted.user, names[wanted.resource]);
+    return false;
+}
+
+bool holding_begin(struct fs *fs, struct holding wanted, uint64_t capacity)
+{
+    const struct holder first = {.user = wanted.user};
+    if (!wanted.amount)
+        return true;
+    if (!holding_fits(fs, wanted, capacity))
+        return false;
+    struct holder *holder = find_holder(fs, wanted.user);
+    if (!holder)
+        holder = array_add(&fs->accounts->holders, SLICE_OF(first));
+    holder->amounts[wanted.resource] += wanted.amount;
+    return true;
+}
+
+void holding_end(struct fs *fs, struct holding held)
+{
+    static const uint64_t nothing[RESOURCES];
+    struct array *all = &fs->accounts->holders;
+    if (!held.amount)
+        return;
+    struct holder *holder = find_holder(fs, held.user);
+    ASSERT(holder && holder->amounts[held.resource] >= held.amount);
+    holder->amounts[held.resource] -= held.amount;
+    if (memcmp(holder->amounts, nothing, sizeof nothing) != 0)
+        return;
+    all->bytes -= sizeof *holder;
+    *holder = ((const struct holder *)all->at)[all->bytes / sizeof *holder];
+}
