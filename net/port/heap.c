@@ -7,7 +7,7 @@
 
 #include <string.h>
 
-enum { SLAB_BYTES = 68 * 1024, SPARE_SLABS = 12, TRIMMED_AT_ONCE = 1024, CLASSES = 10 };
+enum { SLAB_BYTES = 68 * 1024, SPARE_SLABS = 12, TRIMMED_AT_ONCE = 1024, CLASSES = 11 };
 enum { OUTSIDE_HEAP_BYTES = 2560 * 1024 }; /* of the Budget: code, rings and page tables */
 enum { TIMER_SLABS = 2 };                  /* beyond the limit, for the smallest blocks: lwIP cannot lose a timer */
 
@@ -25,7 +25,7 @@ struct slab {
     size_t fresh; /* offset of the first block that was never used */
 };
 
-static const uint32_t block_bytes[CLASSES] = {48, 128, 320, 576, 832, 1664, 4336, 17392, 34784, 69568};
+static const uint32_t block_bytes[CLASSES] = {48, 128, 320, 432, 576, 832, 1664, 4336, 17392, 34784, 69568};
 static struct slab *open[CLASSES], *spare;
 static uint64_t slabs_used, slabs_spare, slabs_limit;
 static uint64_t slabs_unneeded; /* the fewest spare slabs since heap_trim */
@@ -115,12 +115,27 @@ static void remove_slab(struct slab *slab)
     slabs_spare++;
 }
 
-void *heap_allocate(size_t bytes)
+/* CLASSES if no block is large enough. */
+static uint32_t class_for(size_t bytes)
 {
     uint32_t size_class = 0;
-    while (bytes > block_bytes[size_class] - sizeof(struct block))
-        if (++size_class == CLASSES)
-            return NULL;
+    while (size_class < CLASSES && bytes > block_bytes[size_class] - sizeof(struct block))
+        size_class++;
+    return size_class;
+}
+
+size_t heap_block_bytes(size_t bytes)
+{
+    const uint32_t size_class = class_for(bytes);
+    ASSERT(size_class < CLASSES);
+    return block_bytes[size_class];
+}
+
+void *heap_allocate(size_t bytes)
+{
+    const uint32_t size_class = class_for(bytes);
+    if (size_class == CLASSES)
+        return NULL;
     struct slab *slab = open[size_class] ? open[size_class] : add_slab(size_class);
     if (!slab)
         return NULL;

@@ -107,6 +107,7 @@ void sockets_closed(uint64_t badge);
 extern const struct watch_ops waiting_watch_ops;
 void sockets_cancelled(void);
 uint32_t sockets_used(void);
+const struct udp_pcb *udp_pcb_of_port(uint16_t port); /* any that has it, or NULL */
 extern const struct socket_server socket_handlers;
 extern const struct file_server file_handlers;
 

@@ -36,6 +36,7 @@
 #define IP_REASS_MAX_PBUFS         192
 #define LWIP_BROADCAST_PING        0
 #define SO_REUSE                   1
+#define UDP_PCB_LISTS              8192 /* so at most eight ports have one list */
 #define IP_SOF_BROADCAST           0
 #define IP_SOF_BROADCAST_RECV      0
 
@@ -66,9 +67,9 @@
 #define TCP_WND                    (4 << 20) /* the limit; server/tcp sizes the windows and queues what is sent */
 #define TCP_QUEUE_OOSEQ            1
 #define TCP_OOSEQ_PBUFS_LIMIT(pcb) flow_reassembly_limit()
-#define TCP_PCB_HASH_SIZE          8192
+#define TCP_PCB_HASH_SIZE          256 /* at first; server/tcp/bindings.c enlarges the table */
 #define TCP_IDLE_WHEEL_SIZE        1024
-#define LWIP_TCP_PCB_NUM_EXT_ARGS  1
+#define LWIP_TCP_PCB_NUM_EXT_ARGS  2
 #define LWIP_TCP_SACK_OUT          1
 #define LWIP_TCP_KEEPALIVE         1
 #define TCP_LISTEN_BACKLOG         1

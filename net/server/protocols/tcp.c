@@ -2,8 +2,11 @@
 #include "../interface/floating.h"
 #include "../interface/residents.h"
 #include "../sockets/socket.h"
+#include "../tcp/bindings.h"
 
-enum { TIME_WAIT_MAX = 256, HALF_OPEN_MAX = 255 };
+#include <base/try.h>
+
+enum { HALF_OPEN_MAX = 255 };
 
 static void forget_pcb(struct sock *s)
 {
@@ -120,6 +123,7 @@ static void configure(struct sock *s)
     if (!s->tcp)
         return;
     inet_configure(s, (struct ip_pcb *)s->tcp);
+    binding_review(s->tcp);
     if (s->tcp->state == LISTEN) /* a shorter structure */
         return;
     if (s->settings[SOCKET_NO_DELAY])
@@ -130,16 +134,6 @@ static void configure(struct sock *s)
     s->tcp->keep_intvl = s->settings[SOCKET_KEEP_INTERVAL_S] * 1000;
     s->tcp->keep_cnt = s->settings[SOCKET_KEEP_COUNT];
     tcp_wake(s->tcp);
-}
-
-/* lwIP would let this list fill the heap. The newest come first. */
-static void trim_time_wait(void)
-{
-    struct tcp_pcb *last = tcp_tw_pcbs;
-    for (uint32_t n = 1; last && n < TIME_WAIT_MAX; n++)
-        last = last->next;
-    while (last && last->next)
-        tcp_abort(last->next);
 }
 
 static void adopt(struct sock *s, struct tcp_pcb *pcb)
@@ -170,7 +164,6 @@ static err_t open_socket(struct sock *s)
 
 static void close_socket(struct sock *s)
 {
-    trim_time_wait();
     sock_unname(s);
     if (s->state == SOCKET_LISTENING) {
         s->input_ended = true;
@@ -191,15 +184,15 @@ static err_t bind_socket(struct sock *s, const struct socket_address *address)
     err_t err = inet_local(s, address, &ip);
     if (err == E_OK)
         err = ports_check(s, &ip, address->port);
-    if (err == E_OK && !address->port && !ports_claim_ephemeral(s))
+    if (err == E_OK && listeners_exclude(s, &ip, address->port))
         err = E_ADDR_IN_USE;
     if (err == E_OK)
-        err =
-            listeners_exclude(s, &ip, address->port) ? E_ADDR_IN_USE : port_error(tcp_bind(s->tcp, &ip, address->port));
+        err = binding_bind(s->tcp, s->payer, &ip, address->port);
     if (err != E_OK)
         return err;
     note_local(s);
     sock_name(s, s->local.port);
+    s->port_is_unseen = !address->port;
     return E_OK;
 }
 
@@ -229,9 +222,36 @@ static err_t renew(struct sock *s)
 static void give_up_port(struct sock *s)
 {
     sock_unname(s);
-    TCP_RMV(&tcp_bound_pcbs, s->tcp);
-    s->tcp->local_port = 0;
+    binding_drop(s->tcp);
     note_local(s);
+}
+
+static err_t choose_source(const struct tcp_pcb *pcb, const ip_addr_t *to, bool is_local, ip_addr_t *from_out)
+{
+    struct netif *route = is_local ? NULL : ip_route(&pcb->local_ip, to);
+    if (!is_local && !route)
+        return E_UNREACHABLE;
+    const ip_addr_t *from = &pcb->local_ip;
+    if (ip_addr_isany(from))
+        from = is_local ? to : ip_netif_get_local_ip(route, to);
+    if (!from)
+        return E_UNREACHABLE;
+    *from_out = *from;
+    if (from == to && ip_addr_isloopback(to))
+        ip_addr_set_loopback_val(IP_IS_V6(to), *from_out);
+    return E_OK;
+}
+
+/* Programs such as Open MPI bind port 0 only to choose their address. Their connections can share ports too. */
+static err_t bind_for(struct sock *s, const ip_addr_t *to, uint16_t port, bool is_local)
+{
+    ip_addr_t from;
+    TRY(choose_source(s->tcp, to, is_local, &from));
+    TRY(binding_connect(s->tcp, s->payer, &from, to, port, s->port_is_unseen));
+    s->port_is_unseen = false;
+    note_local(s);
+    sock_name(s, s->local.port); /* it may still listen if lwIP has no memory for the SYN */
+    return E_OK;
 }
 
 static err_t connect_socket(struct sock *s, struct operation *op)
@@ -253,21 +273,18 @@ static err_t connect_socket(struct sock *s, struct operation *op)
         err = E_UNREACHABLE;
     if (err == E_OK && s->tcp->state == CLOSED && ports_would_vouch(s, s->tcp->local_port))
         give_up_port(s);
-    if (err == E_OK && !s->tcp->local_port && !ports_claim_ephemeral(s))
-        err = E_SOCKET_NOT_LOCAL;
     const bool is_local = err == E_OK && (inet_is_own(&ip) || floating_is_held(&ip));
-    if (is_local)
-        err = tcp_local_aim(s->tcp, &ip, op->to->port);
-    else if (err == E_OK)
+    if (err == E_OK)
+        err = bind_for(s, &ip, op->to->port, is_local);
+    if (err == E_OK && !is_local)
         err = port_error(tcp_connect(s->tcp, &ip, op->to->port, connected));
     if (err != E_OK)
         return err;
-    note_local(s);
     s->state = SOCKET_CONNECTING;
     sock_unname(s);
     op->started = true;
     if (is_local)
-        tcp_local_connect(s);
+        tcp_local_connect(s, &ip, op->to->port);
     return E_AGAIN;
 }
 
@@ -281,9 +298,13 @@ static void regulate(struct sock *listener)
 static lwip_err_t accepted(void *context, struct tcp_pcb *pcb, lwip_err_t err)
 {
     struct sock *listener = listeners_take_turn(context);
-    struct sock *s = pcb && err == ERR_OK && !listener->input_ended ? sock_add_connection(listener) : NULL;
-    if (!s)
+    if (!pcb || err != ERR_OK || listener->input_ended)
         return ERR_MEM; /* lwIP resets the connection */
+    struct sock *s = NULL;
+    if (binding_accept(pcb, listener->payer, &pcb->local_ip, pcb->local_port) == E_OK)
+        s = sock_add_connection(listener);
+    if (!s)
+        return ERR_MEM;
     s->origin = clients_origin(NULL);
     adopt(s, pcb);
     regulate(listener);
@@ -292,20 +313,17 @@ static lwip_err_t accepted(void *context, struct tcp_pcb *pcb, lwip_err_t err)
 
 static err_t listen_socket(struct sock *s)
 {
-    lwip_err_t err;
     if (!s->tcp->local_port && bind_socket(s, &s->local) != E_OK)
         return E_ADDR_IN_USE;
     if (s->settings[SOCKET_REUSE_PORT] && listeners_exclude(s, &s->tcp->local_ip, s->tcp->local_port))
         return E_ADDR_IN_USE;
     if (s->settings[SOCKET_REUSE_PORT]) /* with this option, lwIP rejects a second listener */
         ip_reset_option(s->tcp, SOF_REUSEADDR);
-    struct tcp_pcb *listening = tcp_listen_with_backlog_and_err(s->tcp, HALF_OPEN_MAX, &err);
-    s->tcp = listening ? listening : s->tcp;
+    const err_t err = binding_listen(&s->tcp, HALF_OPEN_MAX);
     configure(s);
-    if (!listening)
-        return port_error(err);
-    tcp_accept(listening, accepted);
-    return E_OK;
+    if (err == E_OK)
+        tcp_accept(s->tcp, accepted);
+    return err;
 }
 
 static void consumed(struct sock *s, uint32_t bytes)

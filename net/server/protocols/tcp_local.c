@@ -3,6 +3,7 @@
  *   - While the listener's queue is full, the client is SOCKET_CONNECTING and among the listener's `awaiting`.
  *   - Once joined, both ends are sockets of tcp_pair.c. */
 #include "../sockets/socket.h"
+#include "../tcp/bindings.h"
 
 enum { CONNECT_MS = 127000 }; /* as long as Linux repeats a SYN */
 
@@ -23,15 +24,15 @@ static err_t join(struct sock *s, struct sock *listener)
 {
     const struct tcp_pcb *from = s->tcp;
     struct tcp_pcb *pcb = tcp_new();
-    struct sock *accepted = pcb ? sock_add_connection(listener) : NULL;
+    if (!pcb)
+        return E_FULL;
+    struct sock *accepted = NULL;
+    if (binding_accept(pcb, listener->payer, &from->remote_ip, from->remote_port) == E_OK)
+        accepted = sock_add_connection(listener);
     if (!accepted) {
-        if (pcb)
-            tcp_close(pcb);
+        tcp_close(pcb);
         return E_FULL;
     }
-    pcb->local_ip = from->remote_ip;
-    pcb->local_port = from->remote_port;
-    TCP_REG(&tcp_bound_pcbs, pcb); /* tcp_bind would reject the listener's port */
     accepted->tcp = pcb;
     accepted->origin = clients_origin(s);
     inet_export(accepted, &from->remote_ip, from->remote_port, &accepted->local);
@@ -66,39 +67,12 @@ void tcp_local_admit(struct sock *listener)
     }
 }
 
-/* With SO_REUSEADDR, two clients can have one port. */
-static bool connection_exists(const ip_addr_t *from, uint16_t from_port, const ip_addr_t *to, uint16_t to_port)
-{
-    for (const struct tcp_pcb *pcb = tcp_find_port(from_port, NULL); pcb; pcb = tcp_find_port(from_port, pcb))
-        if (pcb->state == CLOSED && pcb->remote_port == to_port && ip_addr_eq(&pcb->remote_ip, to) &&
-            ip_addr_eq(&pcb->local_ip, from))
-            return true;
-    return false;
-}
-
-err_t tcp_local_aim(struct tcp_pcb *pcb, const ip_addr_t *ip, uint16_t port)
-{
-    ip_addr_t from = *ip;
-    if (!ip_addr_isany(&pcb->local_ip))
-        from = pcb->local_ip;
-    else if (ip_addr_isloopback(ip))
-        ip_addr_set_loopback_val(IP_IS_V6(ip), from);
-    bool is_unavailable;
-    if (pcb->local_port)
-        is_unavailable = port && connection_exists(&from, pcb->local_port, ip, port);
-    else
-        is_unavailable = tcp_bind(pcb, &from, 0) != ERR_OK;
-    if (is_unavailable)
-        return E_SOCKET_NOT_LOCAL;
-    pcb->local_ip = from;
-    pcb->remote_ip = *ip;
-    pcb->remote_port = port;
-    return E_OK;
-}
-
-void tcp_local_connect(struct sock *s)
+void tcp_local_connect(struct sock *s, const ip_addr_t *ip, uint16_t port)
 {
     const uint32_t chosen_ms = s->settings[SOCKET_USER_TIMEOUT_MS];
+    s->tcp->remote_ip = *ip;
+    s->tcp->remote_port = port;
+    tcp_hash(s->tcp); /* no other client may connect these addresses and ports */
     try_listener(s);
     if (s->state != SOCKET_CONNECTING)
         return;

@@ -3,6 +3,7 @@
  * An end's pcb only holds its port. One that was restored from a checkpoint has none, and keeps the addresses that it
  * had on any node. */
 #include "../sockets/socket.h"
+#include "../tcp/bindings.h"
 
 #define RECEIVE_BYTES (2 * TCP_BASE_WINDOW_BYTES) /* input beyond this stands for the sender's buffer */
 
@@ -40,8 +41,10 @@ static void watch_stall(struct sock *s, const struct sock *peer)
 
 static void configure(struct sock *s)
 {
-    if (s->tcp)
+    if (s->tcp) {
         inet_configure(s, (struct ip_pcb *)s->tcp);
+        binding_review(s->tcp);
+    }
     watch_stall(s, tcp_pair_peer(s));
 }
 

@@ -1,8 +1,11 @@
 /* UDP sockets. */
 #include "../interface/floating.h"
+#include "../sockets/ephemeral.h"
 #include "../sockets/socket.h"
 
 #include <string.h>
+
+static struct ephemeral_ports ephemeral; /* those of sockets, each of which counts one in its share */
 
 /* Of the datagram that lwIP is delivering. */
 static struct socket_details details_of_input(const struct sock *s)
@@ -66,6 +69,46 @@ static void close_socket(struct sock *s)
         continue;
     if (s->udp)
         udp_remove(s->udp);
+    if (!s->is_named || !is_ephemeral(s->local.port))
+        return;
+    sock_unname(s);
+    share_give(s->payer, COUNTED_UDP_PORTS, 1);
+    ephemeral_mark(&ephemeral, s->local.port, ports_next(&udp_protocol, s->local.port, NULL) != NULL);
+}
+
+const struct udp_pcb *udp_pcb_of_port(uint16_t port)
+{
+    const struct udp_pcb *pcb = UDP_PCBS(port);
+    while (pcb && pcb->local_port != port)
+        pcb = pcb->next;
+    return pcb;
+}
+
+/* It skips the few ports of lwIP's own clients, such as the resolver. 0: all are in use. */
+static uint16_t unused_port(void)
+{
+    const uint16_t first = ephemeral_offer(&ephemeral);
+    uint16_t port = first;
+    while (port && udp_pcb_of_port(port)) {
+        port = ephemeral_offer(&ephemeral);
+        if (port == first)
+            return 0;
+    }
+    return port;
+}
+
+static err_t take_port(struct sock *s, const ip_addr_t *ip, uint16_t port)
+{
+    if (!port)
+        port = unused_port();
+    if (!port || (is_ephemeral(port) && !share_take(s->payer, COUNTED_UDP_PORTS)))
+        return E_ADDR_IN_USE;
+    const err_t err = port_error(udp_bind(s->udp, ip, port));
+    if (err == E_OK)
+        ephemeral_mark(&ephemeral, port, true);
+    else if (is_ephemeral(port))
+        share_give(s->payer, COUNTED_UDP_PORTS, 1);
+    return err;
 }
 
 static err_t bind_socket(struct sock *s, const struct socket_address *address)
@@ -74,10 +117,8 @@ static err_t bind_socket(struct sock *s, const struct socket_address *address)
     err_t err = is_vital_port(address->port) ? E_ADDR_IN_USE : inet_local(s, address, &ip);
     if (err == E_OK)
         err = ports_check(s, &ip, address->port);
-    if (err == E_OK && !address->port && !ports_claim_ephemeral(s))
-        err = E_ADDR_IN_USE;
     if (err == E_OK)
-        err = port_error(udp_bind(s->udp, &ip, address->port));
+        err = take_port(s, &ip, address->port);
     if (err != E_OK)
         return err;
     s->bound = true;

@@ -89,10 +89,8 @@ static void ask_waiting(void *context)
 /* Programs may talk to DNS servers too. Their ports have a socket as the callback's argument. */
 static bool is_resolver_port(uint16_t port)
 {
-    for (const struct udp_pcb *pcb = udp_pcbs; pcb; pcb = pcb->next)
-        if (pcb->local_port == port)
-            return pcb->recv_arg == NULL;
-    return false;
+    const struct udp_pcb *pcb = udp_pcb_of_port(port);
+    return pcb && !pcb->recv_arg;
 }
 
 /* Notes whether a DNS answer reports a failure. It also turns "no such name" into an empty answer: lwIP takes it for a

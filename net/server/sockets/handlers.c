@@ -130,9 +130,10 @@ static err_t handle_receive_from(struct request *r, const struct socket_receive_
 
 static err_t handle_names(struct request *r, const struct socket_names_in *in, struct socket_names_out *out)
 {
-    const struct sock *s = sock_called(r);
+    struct sock *s = sock_called(r);
     if (!s)
         return E_NOT_CONNECTED;
+    s->port_is_unseen = false;
     *out = (struct socket_names_out){inet_ipv4_of(&s->local), s->local.port, inet_ipv4_of(&s->peer), s->peer.port};
     return E_OK;
 }
@@ -264,9 +265,10 @@ static err_t handle_receive_signed(struct request *r, const struct socket_receiv
 static err_t handle_address_of(struct request *r, const struct socket_address_of_in *in,
                                struct socket_address_of_out *out)
 {
-    const struct sock *s = sock_called(r);
+    struct sock *s = sock_called(r);
     if (!s || (in->peer && s->state != SOCKET_CONNECTED))
         return E_NOT_CONNECTED;
+    s->port_is_unseen = false;
     out->address = (const void *)(in->peer ? &s->peer : &s->local);
     out->address_length = sizeof s->local;
     socket_address_of_reply(request_keep(r), E_OK, out); /* at once: see `after` in main.c */

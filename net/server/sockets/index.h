@@ -12,3 +12,8 @@ struct index {
 };
 
 void index_insert(struct index *index, struct hash_link *link, uint64_t hash);
+
+/* For other tables of pointers. Returns twice as many zeroed buckets, or NULL if they are not needed or not available.
+ */
+void *index_larger_buckets(size_t bucket_count, size_t item_count);
+void index_free_buckets(void *buckets, size_t bucket_count);

@@ -45,24 +45,6 @@ static bool is_reserved(const struct sock *s, const ip_addr_t *ip, uint16_t port
     return s->protocol == &tcp_protocol && (is_login_port(port) || port == FILE_SERVER_PORT);
 }
 
-static enum counted kind_of_port(const struct sock *s)
-{
-    return s->type == SOCKET_STREAM ? COUNTED_TCP_PORTS : COUNTED_UDP_PORTS;
-}
-
-bool ports_claim_ephemeral(struct sock *s)
-{
-    if (!s->has_ephemeral_port)
-        s->has_ephemeral_port = share_take(s->payer, kind_of_port(s));
-    return s->has_ephemeral_port || s->user == OWNER_ADMIN; /* a socket may count longer than it has its port */
-}
-
-void ports_release(struct sock *s)
-{
-    share_give(s->payer, kind_of_port(s), s->has_ephemeral_port);
-    s->has_ephemeral_port = false;
-}
-
 err_t ports_check(const struct sock *s, const ip_addr_t *ip, uint16_t port)
 {
     if (port && is_another_users(s, ip, port))

@@ -1,12 +1,14 @@
 /* See shares.h. */
 #include "shares.h"
 
+#include "ephemeral.h"
+
 #include <abi/roles.h>
 #include <base/assert.h>
 #include <os/shares.h>
 #include <port/heap.h>
 
-enum { EPHEMERAL_PORTS = 16383, DESCRIPTORS_MAX = 1280 /* each takes one of the server's handles */ };
+enum { DESCRIPTORS_MAX = 1280 /* each takes one of the server's handles */ };
 
 static struct share *shares;
 static struct {
@@ -51,10 +53,24 @@ void share_refund(struct share *share, size_t bytes)
     heap_free(share);
 }
 
+static struct share_use use_of(const struct share *share, enum counted kind)
+{
+    return (struct share_use){counts[kind].capacity, counts[kind].used, share->held[kind]};
+}
+
+uint32_t share_unused(enum counted kind)
+{
+    return counts[kind].capacity - counts[kind].used;
+}
+
+bool share_may_take(const struct share *share, enum counted kind)
+{
+    return share_grants(share->user, use_of(share, kind), 1);
+}
+
 bool share_take(struct share *share, enum counted kind)
 {
-    const struct share_use use = {counts[kind].capacity, counts[kind].used, share->held[kind]};
-    if (!os_share_grants(share->user, use, 1, counts[kind].resource))
+    if (!os_share_grants(share->user, use_of(share, kind), 1, counts[kind].resource))
         return false;
     counts[kind].used++;
     share->held[kind]++;
@@ -81,5 +97,5 @@ bool share_is_low(const struct share *share)
 bool share_is_spent(uint32_t user)
 {
     const struct share *share = *find(user);
-    return share && user != OWNER_ADMIN && share->bytes >= 4 * heap_room_bytes();
+    return share && user != OWNER_ADMIN && share->bytes >= SHARE_FACTOR * heap_room_bytes();
 }

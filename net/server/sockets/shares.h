@@ -4,6 +4,8 @@
  * accounts compete, and always leaves room for the next one. Only the state of the heap limits the admin role. */
 #pragma once
 
+#include "chain.h"
+
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -17,6 +19,8 @@ struct share {
     uint32_t user;
     size_t bytes;
     uint32_t held[COUNTED_KINDS];
+    uint32_t connect_port_count;
+    struct chain connect_ports; /* the bindings that `connect` has chosen; see tcp/bindings.h */
 };
 
 /* Finds or makes the user's share, and charges it. Returns NULL without memory. */
@@ -27,6 +31,8 @@ void share_refund(struct share *share, size_t bytes);
 /* Counts one more piece. False: the user may have no more. */
 bool share_take(struct share *share, enum counted kind);
 void share_give(struct share *share, enum counted kind, uint32_t count);
+bool share_may_take(const struct share *share, enum counted kind); /* it reports no refusal */
+uint32_t share_unused(enum counted kind);                          /* by anybody */
 
 /* Its buffers keep to their base size. */
 bool share_is_tight(const struct share *share);

@@ -84,12 +84,12 @@ struct sock {
     enum socket_state state;
     err_t error; /* pending; reported once */
     bool is_named, bound, input_ended, output_ended, end_told;
-    bool outlives_handle;    /* the mover has put it into a listener's queue, and has yet to close its own handle */
-    bool has_ephemeral_port; /* its share counts one */
-    bool is_queued;          /* it is not accepted yet */
-    bool serves;             /* datagrams: it gets requests, and not only answers */
-    uint64_t sender;         /* the origin of what it sends; 0: it has not connected or sent yet */
-    uint64_t origin;         /* of a connection that is not accepted yet, as in struct chunk */
+    bool outlives_handle; /* the mover has put it into a listener's queue, and has yet to close its own handle */
+    bool port_is_unseen;  /* TCP: `bind` has chosen its port, and no program has asked which */
+    bool is_queued;       /* it is not accepted yet */
+    bool serves;          /* datagrams: it gets requests, and not only answers */
+    uint64_t sender;      /* the origin of what it sends; 0: it has not connected or sent yet */
+    uint64_t origin;      /* of a connection that is not accepted yet, as in struct chunk */
     struct socket_address local, peer;
     struct socket_sender own, other; /* Unix sockets: a pid of 0 means that nobody has introduced itself */
     uint32_t settings[SOCKET_SETTINGS];
@@ -255,9 +255,6 @@ struct sock *ports_next(const struct protocol *protocol, uint16_t port, struct s
 bool ports_overlap(const ip_addr_t *a, const ip_addr_t *b);
 /* Whether the socket's user may bind this address, or send from it. E_ADDR_IN_USE, E_ACCESS. */
 err_t ports_check(const struct sock *s, const ip_addr_t *ip, uint16_t port);
-/* Before the system chooses a port for the socket. False: its user's share of them is used up. */
-bool ports_claim_ephemeral(struct sock *s);
-void ports_release(struct sock *s);
 /* Whether a server would take this source port as proof of the admin role, which the socket lacks. */
 bool ports_would_vouch(const struct sock *s, uint16_t port);
 bool ports_is_rpc_call(const void *datagram, uint32_t bytes);
@@ -283,8 +280,7 @@ struct sock *listeners_find(const ip_addr_t *ip, uint16_t port); /* whose turn i
 void listeners_follow_moved(const struct operation *op, ip_addr_t *ip);
 
 /* tcp_local.c */
-err_t tcp_local_aim(struct tcp_pcb *pcb, const ip_addr_t *ip, uint16_t port); /* gives it both addresses */
-void tcp_local_connect(struct sock *s);
+void tcp_local_connect(struct sock *s, const ip_addr_t *ip, uint16_t port); /* it is bound already */
 void tcp_local_admit(struct sock *listener); /* its queue has become shorter, or its input has ended */
 
 /* tcp_pair.c: a peer is NULL if it has closed */

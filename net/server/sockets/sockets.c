@@ -75,7 +75,7 @@ struct sock *sock_new(uint32_t user, enum socket_family family, enum socket_type
     struct sock *s = heap_allocate_zeroed(1, sizeof *s);
     if (!s)
         return NULL;
-    s->payer = share_open(user, sizeof *s);
+    s->payer = share_open(user, heap_block_bytes(sizeof *s));
     if (!s->payer) {
         heap_free(s);
         return NULL;
@@ -104,8 +104,7 @@ static void destroy(struct sock *s)
     chain_leave(&s->in_touched);
     chain_leave(&s->in_awaiting);
     timer_set(&s->timer, TIMER_NEVER);
-    ports_release(s);
-    share_refund(s->payer, sizeof *s);
+    share_refund(s->payer, heap_block_bytes(sizeof *s));
     heap_free(s);
 }
 

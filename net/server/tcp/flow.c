@@ -5,12 +5,13 @@
  *   - Flows that find the NIC busy take turns, a frame each. Their acknowledgements do not wait.
  *
  * Bulk data enters the driver's ring only while that is less than half full, so other frames always find space. */
+#include "bindings.h"
 #include "state.h"
 
 #include <base/assert.h>
 #include <port/hooks.h>
 
-enum { ACK_DELAY_US = 40000 };
+enum { ACK_DELAY_US = 40000, TIME_WAIT_MAX = 256 };
 enum { SYN_FIRST_TICKS = 1000 / TCP_SLOW_INTERVAL, SYN_DOUBLINGS = 2 };
 
 struct flow_list {
@@ -20,6 +21,7 @@ struct flow_list {
 static struct flow_list due = {.end = &due.first}, waiting = {.end = &waiting.first};
 static struct flow *arrived; /* `arrival` is for this flow */
 static struct arrival arrival;
+static bool time_wait_has_grown;
 
 static void leave(struct flow *f)
 {
@@ -89,8 +91,21 @@ static __attribute__((noinline)) bool send_listed(void)
     return any;
 }
 
+/* lwIP would let this list fill the heap, and its timer visits all of it. The newest come first. */
+static void trim_time_wait(void)
+{
+    struct tcp_pcb *last = tcp_tw_pcbs;
+    for (uint32_t n = 1; last && n < TIME_WAIT_MAX; n++)
+        last = last->next;
+    while (last && last->next)
+        tcp_abort(last->next);
+    time_wait_has_grown = false;
+}
+
 bool flows_send(void)
 {
+    if (time_wait_has_grown)
+        trim_time_wait();
     return (due.first || waiting.first) && send_listed();
 }
 
@@ -133,7 +148,7 @@ static void destroy(u8_t argument, void *flow)
     struct flow *f = flow;
     stop(f);
     if (f->payer)
-        share_refund(f->payer, sizeof *f + sizeof *f->pcb);
+        share_refund(f->payer, heap_block_bytes(sizeof *f));
     heap_free(f);
 }
 
@@ -159,7 +174,7 @@ void flow_establish(struct tcp_pcb *pcb, struct share *payer)
     ASSERT(!f->established && pcb->snd_nxt == pcb->snd_lbb);
     f->established = true;
     f->payer = payer;
-    share_charge(payer, sizeof *f + sizeof *pcb);
+    share_charge(payer, heap_block_bytes(sizeof *f));
     f->small_end = pcb->snd_nxt;
     recovery_start(f, timer_now_us());
     window_start(f);
@@ -225,8 +240,11 @@ bool flow_output(struct tcp_pcb *pcb)
     struct flow *f = flow_of(pcb);
     if (pcb->state == SYN_SENT || pcb->state == SYN_RCVD)
         return !prepare_handshake(pcb);
-    if (f && pcb->state == TIME_WAIT)
+    if (f && pcb->state == TIME_WAIT) {
         stop(f);
+        binding_review(pcb);
+        time_wait_has_grown = true;
+    }
     if (!f || !f->established)
         return false;
     if (arrived == f && tcp_input_pcb != pcb)

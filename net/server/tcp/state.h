@@ -118,7 +118,7 @@ struct flow {
     struct window window;
 };
 
-enum { FLOW_ARGUMENT = 0 };
+enum { FLOW_ARGUMENT, BINDING_ARGUMENT };
 
 static inline struct flow *flow_of(const struct tcp_pcb *pcb)
 {

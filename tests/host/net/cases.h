@@ -3,6 +3,7 @@
 
 #include "machine.h"
 
+#include <abi/roles.h>
 #include <sys/wait.h>
 #include <test/check.h>
 #include <unistd.h>
@@ -31,4 +32,9 @@ static inline handle_t new_socket(enum socket_family family, enum socket_type ty
     handle_t socket;
     OK(net_open(server, WAIT, family, type, &socket));
     return socket;
+}
+
+static inline void become(uint32_t user)
+{
+    OK(os_handle_mint(process_endpoint, badge_of_user(user), RIGHTS_ALL, &server));
 }

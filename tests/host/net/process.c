@@ -64,8 +64,10 @@ err_t os_pages(uint64_t bytes, void **at_out)
     return *at_out == MAP_FAILED ? E_NO_MEMORY : E_OK;
 }
 
+/* Only the buckets of hash tables are committed. They may hold the last pointer to a block. */
 err_t os_pages_commit(void *at, uint64_t bytes)
 {
+    __lsan_register_root_region(at, bytes);
     return E_OK;
 }
 

@@ -19,7 +19,7 @@ $(NET_HOST_OWN) $(NET_HOST_LWIP): $(LWIP_HEADERS)
 $(NET_HOST).a: $(NET_HOST_OBJECTS) $(FAKE_KERNEL:%.c=$(SANITIZED)/%.o)
 	@rm -f $@; ar rcs $@ $^
 
-HOST_FLAGS_net := $(NET_HOST_FLAGS) -iquote net/server
-HOST_NEEDS_net := $(IDL_STAMP)
+HOST_FLAGS_net := $(NET_HOST_FLAGS) -iquote net/server -idirafter net/port/include -isystem $(LWIP)/src/include
+HOST_NEEDS_net := $(IDL_STAMP) $(LWIP_HEADERS)
 HOST_ARCHIVES_net := $(NET_HOST).a
 HOST_LIBS_net := $(NET_HOST_LDFLAGS)

@@ -1,5 +1,4 @@
 /* Sockets of the network server: data, waiting callers, descriptors in flight, and a full heap. */
-#include "sockets/shares.h"
 #include "streams.h"
 
 #include <abi/file.h>
@@ -103,11 +102,6 @@ static void test_descriptors_in_flight_end_with_their_socket(void)
     check_nothing_is_left(pass_descriptors);
 }
 
-static void become(uint32_t user)
-{
-    OK(os_handle_mint(process_endpoint, badge_of_user(user), RIGHTS_ALL, &server));
-}
-
 static uint32_t attach_all(handle_t passed, handle_t *socket_out)
 {
     uint32_t count = 0, parcel;
@@ -129,53 +123,6 @@ static void test_an_account_leaves_descriptors_in_flight_to_others(void)
     CHECK_EQUAL(attach_all(passed, &other), 99);
     os_handle_close(hers);
     CHECK_EQUAL(attach_all(passed, &other), 1050);
-}
-
-static void test_an_account_leaves_ports_to_others(void)
-{
-    const handle_t admins = START(FIXED_ADDRESS);
-    (void)listen_on(PORT);
-    become(OWNER_ACCOUNT_FIRST);
-    const handle_t first = new_socket(SOCKET_IPV4, SOCKET_STREAM), last = new_socket(SOCKET_IPV4, SOCKET_STREAM);
-    OK(socket_bind(first, WAIT, 0, 0));
-    struct share *hers = share_open(OWNER_ACCOUNT_FIRST, 0);
-    while (share_take(hers, COUNTED_TCP_PORTS)) /* the fake kernel has too few handles for as many sockets */
-        continue;
-    CHECK_EQUAL(hers->held[COUNTED_TCP_PORTS], 13439);
-    CHECK_EQUAL(socket_bind(last, WAIT, 0, 0), E_ADDR_IN_USE);
-    CHECK_EQUAL(socket_connect(last, WAIT, 0x7f000001, PORT), E_SOCKET_NOT_LOCAL);
-    OK(socket_bind(new_socket(SOCKET_IPV4, SOCKET_DATAGRAM), WAIT, 0, 0));
-    os_handle_close(first);
-    OK(socket_connect(last, WAIT, 0x7f000001, PORT));
-    become(OWNER_ACCOUNT_LAST);
-    OK(socket_connect(new_socket(SOCKET_IPV4, SOCKET_STREAM), WAIT, 0x7f000001, PORT));
-    server = admins;
-    OK(socket_connect(new_socket(SOCKET_IPV4, SOCKET_STREAM), WAIT, 0x7f000001, PORT));
-}
-
-static err_t bind_udp(void)
-{
-    return socket_bind(new_socket(SOCKET_IPV4, SOCKET_DATAGRAM), WAIT, 0, 0);
-}
-
-static void test_an_account_leaves_udp_ports_to_others(void)
-{
-    const handle_t admins = START(FIXED_ADDRESS);
-    become(OWNER_ACCOUNT_FIRST);
-    const handle_t first = new_socket(SOCKET_IPV4, SOCKET_DATAGRAM);
-    OK(socket_bind(first, WAIT, 0, 0));
-    struct share *hers = share_open(OWNER_ACCOUNT_FIRST, 0);
-    while (share_take(hers, COUNTED_UDP_PORTS))
-        continue;
-    CHECK_EQUAL(bind_udp(), E_ADDR_IN_USE);
-    CHECK_EQUAL(socket_connect(new_socket(SOCKET_IPV4, SOCKET_DATAGRAM), WAIT, 0x7f000001, PORT), E_ADDR_IN_USE);
-    OK(socket_bind(new_socket(SOCKET_IPV4, SOCKET_DATAGRAM), WAIT, 0, PORT)); /* a port of its choice does not count */
-    os_handle_close(first);
-    OK(bind_udp());
-    become(OWNER_ACCOUNT_LAST);
-    OK(bind_udp());
-    server = admins;
-    OK(bind_udp());
 }
 
 static void poll_for_input(void)
@@ -252,8 +199,6 @@ int main(void)
     RUN_APART(test_a_wait_ends_by_deadline_time_out_or_close);
     RUN_APART(test_descriptors_in_flight_end_with_their_socket);
     RUN_APART(test_an_account_leaves_descriptors_in_flight_to_others);
-    RUN_APART(test_an_account_leaves_ports_to_others);
-    RUN_APART(test_an_account_leaves_udp_ports_to_others);
     RUN_APART(test_input_wakes_a_poll);
     RUN_APART(test_full_buffers_spare_the_cluster_and_logins);
     return 0;

@@ -263,7 +263,7 @@ const struct proc_file proc_files[] = {
     {"/proc/sys/kernel/shmmni", .of_part = write_segment_limit, .part = offsetof(struct shminfo, shmmni)},
     {"/proc/sys/kernel/threads-max", .text = "1073741823\n"}, /* Linux's highest value: only memory limits threads */
     {"/proc/sys/net/core/somaxconn", .text = "4096\n"},
-    {"/proc/sys/net/ipv4/ip_local_port_range", .text = "49152\t65535\n"},
+    {"/proc/sys/net/ipv4/ip_local_port_range", .text = "32768\t60999\n"},
     {"/proc/sys/vm/max_map_count", .text = "2147483647\n"}, /* the same for mappings */
     {"/proc/sys/vm/overcommit_memory", .text = "0\n"},
     {"/proc/sysvipc/msg", .of_process = write_queues},

@@ -9,6 +9,7 @@ void heap_start(void);
 void *heap_allocate(size_t bytes);
 void *heap_allocate_zeroed(size_t count, size_t bytes);
 void heap_free(void *block);
+size_t heap_block_bytes(size_t bytes); /* what a block of that size takes from the heap */
 /* True when what is left is reserved for the protocols and for sockets that have nothing queued. */
 bool heap_is_low(void);
 size_t heap_room_bytes(void); /* until it is low */
