@@ -198,12 +198,14 @@ void blocks_clear(struct file *file, bool delete_uploaded); /* pinned pages stay
 /* manifest.c. Completes change->inode, which then borrows from `scratch`. */
 err_t manifest_build(struct file *file, struct tree_change *change, struct array *scratch);
 
-/* commit.c. `offset` FILE_OFFSET_OWN appends. It also fails if it has to commit earlier writes, and they are lost. */
+/* batch.c. `offset` FILE_OFFSET_OWN appends. It also fails if it has to commit earlier writes, and they are lost. */
 err_t file_buffer_write(struct file *file, uint64_t offset, struct slice data, struct origin origin,
                         struct write_place *written); /* is replaced once the write is buffered; may be NULL */
-err_t file_commit(struct file *file);                 /* the writes */
 void file_drop_fenced_writes(struct file *file);      /* if it is known that they cannot be committed */
 void write_place_set(struct write_place *written, struct write_place from);
+
+/* commit.c */
+err_t file_commit(struct file *file); /* the writes */
 /* Without the mutex. For a sync: waits for the other syncs that are likely to share its commit, or for that commit. */
 void file_gather_syncs(struct file *file);
 /* For a combiner's copy of a file, which has the blocks of the offers. Makes one attempt. */
