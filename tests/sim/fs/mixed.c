@@ -114,7 +114,7 @@ static uint64_t deaf_until;
 static uint64_t lose_replies(uint32_t from, const struct envelope *envelope)
 {
     const bool is_swap = envelope->header.op == RPC_ACCEPT || envelope->header.op == RPC_ACCEPT_GROWTH;
-    for (const struct file *file = on(deaf_node)->files->open; file; file = file->next)
+    EACH_OPEN_FILE (file, on(deaf_node))
         if (!deaf_until && from == deaf_node && is_swap && file->id == envelope->header.object && file->counts.pinned &&
             file->counts.changed)
             deaf_until = host_now() + PATIENCE + SECOND;

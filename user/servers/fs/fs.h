@@ -4,6 +4,7 @@
 #include "host.h"
 #include "protocol.h"
 
+#include <base/hash_table.h>
 #include <base/levels.h>
 
 #define PATIENCE            (20 * SECOND) /* until an operation without a quorum fails */
@@ -92,6 +93,15 @@ uint64_t fs_token(struct fs *fs);
 
 /* The cluster lock ".shoal/fs/KIND[/INODE][/NODE]". A part that is 0 is left out. */
 struct lock_name fs_lock_name(const char *kind, uint64_t inode, uint32_t node);
+
+/* Inserts, and grows the table. */
+static inline void hash_add(struct hash_table *t, struct hash_link *link, uint64_t hash)
+{
+    const size_t count = 2 * t->bucket_count + 7;
+    if (t->count >= t->bucket_count)
+        release(hash_resize(t, allocate(count * sizeof(struct hash_link *)), count));
+    hash_insert(t, link, hash);
+}
 
 void mutex_lock(struct mutex *mutex);
 void mutex_unlock(struct mutex *mutex);

@@ -72,7 +72,7 @@ static void watch_nodes(void)
 
 static bool has_late_commit(const struct fs *fs, uint64_t calm_time)
 {
-    for (const struct file *file = fs->files->open; file; file = file->next)
+    EACH_OPEN_FILE (file, fs)
         if (file->commit_at && calm_time > 2 * LATEST_COMMIT &&
             host_clocks((struct fs *)fs).monotonic > file->commit_at + LATEST_COMMIT)
             return true;

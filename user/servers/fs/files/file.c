@@ -1,4 +1,4 @@
-/* The table of open inodes, and the task that commits writes that nobody syncs. */
+/* The table of open inodes. */
 #include "files/file.h"
 #include "files/history/frozen.h"
 #include "quorum/queues.h"
@@ -11,10 +11,12 @@ struct range_request {
 
 struct file *file_find(struct fs *fs, uint64_t id)
 {
-    struct file *file = fs->files->open;
-    while (file && file->id != id)
-        file = file->next;
-    return file;
+    return HASH_ITEM(hash_find(&fs->files->open, id), struct file, link);
+}
+
+struct file *file_after(const struct fs *fs, const struct file *file)
+{
+    return HASH_ITEM(hash_after(&fs->files->open, file ? &file->link : NULL), struct file, link);
 }
 
 /* A commit of this node can also arrive by a read, if its outcome was unknown. */
@@ -54,9 +56,10 @@ struct file *file_acquire(struct fs *fs, const struct inode *inode)
     struct file *file = file_find(fs, inode->value->id);
     if (!file) {
         file = allocate(sizeof *file);
-        *file = (struct file){.next = fs->files->open, .fs = fs, .id = inode->value->id, .inode = *inode};
+        *file = (struct file){.fs = fs, .id = inode->value->id, .inode = *inode};
         value_hold(inode->value);
-        fs->files->open = file;
+        list_init(&file->activity);
+        hash_add(&fs->files->open, &file->link, file->id);
     }
     file->refs++;
     mutex_lock(&file->mutex);
@@ -95,10 +98,8 @@ void file_put(struct file *file)
 {
     if (--file->refs || file->commit_at || file->locks_unpublished)
         return;
-    struct file **link = &file->fs->files->open;
-    while (*link != file)
-        link = &(*link)->next;
-    *link = file->next;
+    hash_remove(&file->fs->files->open, &file->link);
+    list_remove(&file->activity);
     permits_close(file);
     value_drop(file->inode.value);
     ASSERT(!file->grants.bytes && !file->blocks.bytes && !file->promise.opener && !file->outcome);
@@ -209,65 +210,31 @@ err_t file_read_range(struct file *file, uint64_t offset, void *to, size_t bytes
     return E_OK;
 }
 
-void files_visit_idle(struct fs *fs, void (*visit)(struct file *))
+void file_activate(struct file *file)
 {
-    for (struct file *file = fs->files->open, *next; file; file = next) {
-        file->refs++;
-        if (!file->mutex.held) {
-            mutex_lock(&file->mutex);
-            visit(file);
-            mutex_unlock(&file->mutex);
-        }
-        next = file->next;
-        file_put(file);
+    if (!list_linked(&file->activity))
+        list_prepend(&file->fs->files->active, &file->activity);
+    host_wake(&file->fs->files->dirtied);
+}
+
+void files_visit_active(struct fs *fs, void (*visit)(struct file *, void *), void *context)
+{
+    struct array ids = {0};
+    list_for_each_safe(node, &fs->files->active)
+    {
+        const struct file *file = container_of(node, struct file, activity);
+        if (file->commit_at || file->promise.opener || file->mapping || file->locks_unpublished)
+            array_add(&ids, SLICE_OF(file->id));
+        else
+            list_remove(node);
     }
-}
-
-static void write_back(struct file *file)
-{
-    if (file->commit_at && file->commit_at <= host_now())
-        file_commit(file);
-    if (file->locks_unpublished)
-        locks_release(file, 0);
-}
-
-static bool has_work(const struct fs *fs)
-{
-    const struct file *file = fs->files->open;
-    while (file && !file->commit_at && !file->locks_unpublished)
-        file = file->next;
-    return file != NULL;
-}
-
-void write_back_task(struct fs *fs, void *unused)
-{
-    for (;;) {
-        while (!has_work(fs))
-            host_wait(&fs->files->dirtied, DEADLINE_NEVER);
-        pause_for(SECOND / 2);
-        files_visit_idle(fs, write_back);
-    }
-}
-
-static bool is_written_by(const struct file *file, uint64_t task)
-{
-    return (file->commit_at && file->origin.writer.task == task) || file->fs->mapped->is_of_task(file, task);
-}
-
-err_t files_commit_all(struct fs *fs, uint64_t task)
-{
-    bool failed = false;
-    for (struct file *file = fs->files->open, *next; file; file = next) {
-        const uint32_t failures = file->failures;
-        next = file->next;
-        if (task && !is_written_by(file, task))
+    EACH (const uint64_t, id, ids) {
+        struct file *file = file_find(fs, *id);
+        if (!file)
             continue;
         file->refs++;
-        mutex_lock(&file->mutex);
-        failed |= file_commit_both(file) != E_OK || file->failures != failures;
-        mutex_unlock(&file->mutex);
-        next = file->next;
+        visit(file, context);
         file_put(file);
     }
-    return failed ? E_IO : E_OK;
+    array_free(&ids);
 }

@@ -7,6 +7,8 @@
 #include "files/gathering.h"
 #include "files/order/permits.h"
 
+#include <base/list.h>
+
 #define FILE_SIZE_KEPT UINT64_MAX /* for file_resize and file_commit_chosen */
 #define OFFSET_UNKNOWN UINT64_MAX
 
@@ -68,7 +70,8 @@ struct file_grant {
 };
 
 struct file {
-    struct file *next;
+    struct hash_link link; /* in `open`; its hash is the id */
+    struct list activity;  /* in `active`, or unlinked */
     struct fs *fs;
     uint64_t id;
     uint32_t refs;
@@ -84,6 +87,7 @@ struct file {
     uint64_t end;          /* of the data in `blocks` */
     struct array appended; /* goes wherever the file ends at commit time; excludes changed `blocks` */
     size_t buffered_bytes;
+    uint32_t buffered_for; /* the payer, for whose share they count */
     struct block_counts counts;
     uint64_t swapping_bytes; /* of growth that a swap in flight may have shown to the stores */
     struct promise promise;
@@ -120,12 +124,23 @@ struct file {
     uint32_t retirements;
 };
 
+/* A file is *active* while it has buffered writes, a promise, a shared mapping or unpublished locks. Routine work
+ * visits only those, so its cost does not grow with the number of open files. */
 struct files {
-    struct file *open;
-    size_t buffered_bytes;
+    struct hash_table open;
+    struct list active; /* it may still have some that are no longer active */
+    size_t buffered_bytes, buffered_bytes_max;
     uint64_t pinned_blocks;
     struct event dirtied;
+    struct array due;     /* the ids of the files that wait for write-back, the next one last */
+    uint32_t write_backs; /* tasks that commit them */
 };
+
+/* The body must not block. */
+#define EACH_ACTIVE_FILE(item, fs)                                                                                     \
+    for (struct file *item = container_of((fs)->files->active.next, struct file, activity);                            \
+         &item->activity != &(fs)->files->active; item = container_of(item->activity.next, struct file, activity))
+#define EACH_OPEN_FILE(item, fs) for (struct file *item = file_after(fs, NULL); item; item = file_after(fs, item))
 
 /* What keeps a shared mapping coherent with the file. Each is as the function in mappings/mapped.h. */
 struct mapping_hooks {
@@ -160,8 +175,12 @@ err_t file_retry(struct file *file, err_t (*attempt)(struct file *, void *), voi
 err_t file_swap(struct file *file, const struct inode *next, struct terms terms);
 /* Reads for a mapping: without its stores, and with retries. */
 err_t file_read_range(struct file *file, uint64_t offset, void *to, size_t bytes);
-/* Takes the mutex of each open file for the visit, and skips those that are busy. */
-void files_visit_idle(struct fs *fs, void (*visit)(struct file *));
+struct file *file_after(const struct fs *fs, const struct file *file); /* from NULL to NULL; does not block */
+void file_activate(struct file *file);                                 /* does not block */
+/* Calls `visit` with a reference to each active file, but without its mutex. The visit may block. */
+void files_visit_active(struct fs *fs, void (*visit)(struct file *, void *), void *context);
+
+/* write_back.c */
 void write_back_task(struct fs *fs, void *unused);
 /* Takes each file's mutex. Unless `task` is 0, only the files that it has written. */
 err_t files_commit_all(struct fs *fs, uint64_t task);

@@ -327,7 +327,7 @@ static err_t publish(struct file *file, struct lock_change *change)
         if (err != E_AGAIN)
             file->locks_unpublished = err == E_IO || err == E_FULL;
         if (file->locks_unpublished)
-            host_wake(&file->fs->files->dirtied);
+            file_activate(file);
     }
     if (!err && acquires)
         array_add(&change->kept, SLICE_OF(change->wanted));

@@ -8,8 +8,6 @@
  * away and not overdue. A free place goes to a node of the failure domain that has the fewest stores. */
 #include "heal/heal.h"
 
-#define WEIGHT_UNIT (16u << 20)
-
 struct plan {
     const struct roster *roster;
     const struct array *survey;

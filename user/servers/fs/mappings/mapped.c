@@ -629,8 +629,6 @@ static bool awaits_space(const struct file *file)
 
 static void tend(struct file *file)
 {
-    if (!file->mapping)
-        return;
     if (host_pages_are_mapped(file->mapping->cache) || awaits_space(file)) {
         clean_if_due(file);
         return;
@@ -643,21 +641,32 @@ static void tend(struct file *file)
     destroy(file);
 }
 
+static void tend_if_idle(struct file *file, void *unused)
+{
+    if (!file->mapping || file->mutex.held)
+        return;
+    mutex_lock(&file->mutex);
+    tend(file);
+    mutex_unlock(&file->mutex);
+}
+
 /* The stores of a file can take long to commit, and must not delay write_back_task. */
 static void tend_task(struct fs *fs, void *unused)
 {
     while (fs->mappings->count) {
         pause_for(SECOND);
-        files_visit_idle(fs, tend);
+        files_visit_active(fs, tend_if_idle, NULL);
     }
     fs->mappings->is_tending = false;
 }
 
 /* The replicas may take long to answer, so the mutex is taken only afterwards. After a failure, the next round tries
  * again. */
-static void follow(struct file *file)
+static void follow(struct file *file, void *unused)
 {
     struct value *value;
+    if (!file->mapping || id_is_alias(file->id) || !host_pages_are_mapped(file->mapping->cache))
+        return;
     const bool is_read = register_read_leased(file->fs, &file->id, 1, &value) == E_OK;
     const bool is_changed = is_read && !value_same(value, file->inode.value);
     value_drop(value);
@@ -673,13 +682,7 @@ static void follow_task(struct fs *fs, void *unused)
 {
     while (fs->mappings->count) {
         pause_for(FOLLOW_PERIOD);
-        for (struct file *file = fs->files->open, *next; file; file = next) {
-            file->refs++;
-            if (file->mapping && !id_is_alias(file->id) && host_pages_are_mapped(file->mapping->cache))
-                follow(file);
-            next = file->next;
-            file_put(file);
-        }
+        files_visit_active(fs, follow, NULL);
     }
     fs->mappings->is_following = false;
 }
@@ -702,6 +705,7 @@ static err_t attach(struct file *file, struct mapping m)
     m.basis = mapping_basis_now(file);
     m.cleaned_edits = file->edits;
     file->mapping = memcpy(allocate(sizeof m), &m, sizeof m);
+    file_activate(file);
     file->refs++;
     fs->mappings->count++;
     if (!fs->mappings->is_tending)

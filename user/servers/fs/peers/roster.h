@@ -17,6 +17,8 @@ _Static_assert(CLUSTER_NODES_MAX < HASHRING_HOSTS, "a node's number can be its h
 #define NAMED_DOMAIN (1u << 31)
 #define DISK_DOMAIN  (1u << 30) /* with its position. Each of the members, all on one node, can then hold a replica */
 
+#define WEIGHT_UNIT (16u << 20)
+
 struct PACKED member {
     uint64_t store;    /* drawn when the disk is formatted */
     uint16_t node;     /* where the store was last seen */

@@ -4,7 +4,6 @@
 #include "files/opener.h"
 
 #include <abi/recovery.h>
-#include <base/hash_table.h>
 #include <idl/capture.h>
 #include <idl/file.h>
 #include <idl/fs.h>
@@ -44,15 +43,6 @@ extern const struct transfer_server transfer_handlers;
 extern const struct quotas_server quota_handlers;
 extern const struct capture_server capture_handlers;
 extern const struct recovery_server recovery_handlers;
-
-/* Inserts, and grows the table. */
-static inline void hash_add(struct hash_table *t, struct hash_link *link, uint64_t hash)
-{
-    const size_t larger = 2 * t->bucket_count + 7;
-    if (t->count >= t->bucket_count)
-        release(hash_resize(t, allocate(larger * sizeof(struct hash_link *)), larger));
-    hash_insert(t, link, hash);
-}
 
 /* tasks.c */
 err_t thread_start(void (*run)(void *), void *argument); /* it does not hold the tasks' lock */

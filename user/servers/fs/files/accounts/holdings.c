@@ -28,31 +28,41 @@ static struct holder *find_holder(const struct fs *fs, uint32_t user)
     return NULL;
 }
 
-bool holding_fits(struct fs *fs, struct holding wanted, uint64_t capacity)
+uint64_t holding_room(struct fs *fs, uint32_t user, enum resource resource, uint64_t capacity)
 {
     struct share_use use = {.capacity = capacity};
     EACH (const struct holder, holder, fs->accounts->holders) {
-        use.used += holder->amounts[wanted.resource];
-        if (holder->user == wanted.user)
-            use.held = holder->amounts[wanted.resource];
+        use.used += holder->amounts[resource];
+        if (holder->user == user)
+            use.held = holder->amounts[resource];
     }
-    if (share_grants(wanted.user, use, wanted.amount))
+    return share_left(user, use);
+}
+
+bool holding_fits(struct fs *fs, struct holding wanted, uint64_t capacity)
+{
+    if (wanted.amount <= holding_room(fs, wanted.user, wanted.resource, capacity))
         return true;
     host_share_refused(fs, wanted.user, names[wanted.resource]);
     return false;
 }
 
-bool holding_begin(struct fs *fs, struct holding wanted, uint64_t capacity)
+void holding_add(struct fs *fs, struct holding wanted)
 {
     const struct holder first = {.user = wanted.user};
     if (!wanted.amount)
-        return true;
-    if (!holding_fits(fs, wanted, capacity))
-        return false;
+        return;
     struct holder *holder = find_holder(fs, wanted.user);
     if (!holder)
         holder = array_add(&fs->accounts->holders, SLICE_OF(first));
     holder->amounts[wanted.resource] += wanted.amount;
+}
+
+bool holding_begin(struct fs *fs, struct holding wanted, uint64_t capacity)
+{
+    if (!holding_fits(fs, wanted, capacity))
+        return false;
+    holding_add(fs, wanted);
     return true;
 }
 

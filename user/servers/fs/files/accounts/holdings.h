@@ -13,6 +13,7 @@ enum resource {
     RESOURCE_LENT_MAPS,
     RESOURCE_COPIES,
     RESOURCE_COPIED_BYTES,
+    RESOURCE_BUFFERED_BYTES, /* nobody is refused it; see files/contents/batch.c */
     RESOURCES
 };
 
@@ -22,6 +23,8 @@ struct holding {
     uint64_t amount; /* 0: nothing is held */
 };
 
+uint64_t holding_room(struct fs *fs, uint32_t user, enum resource resource, uint64_t capacity); /* how much more fits */
+void holding_add(struct fs *fs, struct holding wanted); /* whether it fits or not */
 /* Both report a refusal. Only the second one counts the holding. */
 bool holding_fits(struct fs *fs, struct holding wanted, uint64_t capacity);
 bool holding_begin(struct fs *fs, struct holding wanted, uint64_t capacity);

@@ -67,7 +67,7 @@ static void read_space(struct fs *fs)
     }
     array_free(&rows);
     uint64_t taken = unsettled + fs->files->pinned_blocks * CHUNK_BYTES;
-    for (const struct file *file = fs->files->open; file; file = file->next)
+    EACH_ACTIVE_FILE (file, fs)
         taken += promise_left(file);
     fs->space->free_bytes = minus(status.free_bytes, taken + status.free_bytes / OVERHEAD_SHARE + OVERHEAD_BYTES);
     fs->space->total_bytes = err ? 0 : status.total_bytes;
@@ -160,6 +160,7 @@ err_t promise_make(struct file *file, uint64_t opener, uint64_t bytes, bool is_l
     if (!file->promise.opener)
         fs->space->promising_files++;
     file->promise.opener = opener;
+    file_activate(file);
     file->promise.allocated_bytes = file_allocated_bytes(file) + bytes;
     return E_OK;
 }

@@ -122,7 +122,7 @@ err_t quota_read_usage(struct fs *fs, uint32_t user, uint64_t patience, uint64_t
     TRY(err);
     for (uint32_t i = 0; i < QUOTA_RESOURCES; i++)
         used[i] = (uint64_t)stored.amounts[i];
-    for (const struct file *file = fs->files->open; file; file = file->next)
+    EACH_ACTIVE_FILE (file, fs)
         if (pays_for(user, file))
             used[QUOTA_BYTES] += uncounted_bytes(file);
     return E_OK;

@@ -11,6 +11,14 @@
 #include "quorum/survey.h"
 #include "store/upkeep.h"
 
+#define WARNING_LIFETIME (60 * SECOND)
+
+void reserve_note_warning(struct fs *fs)
+{
+    fs->accounts->is_warned = true;
+    fs->accounts->warned_until = host_now() + WARNING_LIFETIME;
+}
+
 uint64_t reserve_deduct(uint64_t free_bytes, uint64_t total_bytes)
 {
     return free_space_usable((struct free_space){.total_bytes = total_bytes, .free_bytes = free_bytes}, FOR_ACCOUNT);

@@ -5,7 +5,8 @@
 #include "store/ledger.h"
 
 struct accounts {
-    bool is_warned; /* a store may have only its reserve left */
+    bool is_warned;        /* a store may have only its reserve left */
+    uint64_t warned_until; /* for which the last warning keeps the buffers small */
     struct payer *payers;
     bool is_crowded; /* see space_share.c */
     struct sharer *sharers;

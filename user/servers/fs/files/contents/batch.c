@@ -5,14 +5,18 @@
  * 1. The buffered writes have one origin and one generation of the node's lease, and either all or none of them are
  *    appends. A write that differs first commits the earlier ones.
  * 2. A failed commit drops its writes. The file's writers learn of it through `failures`, and those that made them also
- *    through their `outcome`. Its chunks are kept if the swap may have taken effect. */
+ *    through their `outcome`. Its chunks are kept if the swap may have taken effect.
+ * 3. A batch has a fixed bound, so a recall never waits for a long commit. The node's buffers have the limit that
+ *    write_back.c sets, of which the files of one owner get a share. A write beyond either commits its batch. */
+#include "files/accounts/holdings.h"
+#include "files/accounts/usage.h"
 #include "files/contents/commit.h"
 #include "files/file.h"
 #include "quorum/ids.h"
 #include "quorum/lease.h"
 
 #define COMMIT_DELAY       SECOND
-#define BUFFERED_BYTES_MAX (2u << 20) /* on a node */
+#define BATCH_BYTES_MAX    (2u << 20) /* a node may always buffer this much */
 #define APPENDED_BYTES_MAX (448u << 10)
 
 static void count_buffered(struct file *file)
@@ -21,9 +25,25 @@ static void count_buffered(struct file *file)
     EACH (const struct block, block, file->blocks) {
         bytes += block->data.capacity + block->ranges.capacity;
     }
+    if (bytes == file->buffered_bytes)
+        return;
     ASSERT(file->buffered_bytes <= file->fs->files->buffered_bytes);
+    holding_end(file->fs, (struct holding){file->buffered_for, RESOURCE_BUFFERED_BYTES, file->buffered_bytes});
     file->fs->files->buffered_bytes += bytes - file->buffered_bytes;
     file->buffered_bytes = bytes;
+    file->buffered_for = payer_of(file->inode.fields.user, file->inode.fields.group);
+    holding_add(file->fs, (struct holding){file->buffered_for, RESOURCE_BUFFERED_BYTES, bytes});
+}
+
+/* Rule 3. */
+static bool is_full(const struct file *file)
+{
+    const struct files *files = file->fs->files;
+    if (file->buffered_bytes > BATCH_BYTES_MAX || file->appended.bytes >= APPENDED_BYTES_MAX ||
+        file->counts.changed >= COMMIT_BLOCKS_MAX)
+        return true;
+    return files->buffered_bytes > BATCH_BYTES_MAX &&
+           !holding_room(file->fs, file->buffered_for, RESOURCE_BUFFERED_BYTES, files->buffered_bytes_max);
 }
 
 static void outcome_drop(struct outcome *outcome)
@@ -103,7 +123,7 @@ err_t file_buffer_write(struct file *file, uint64_t offset, struct slice data, s
         file->can_withdraw = written != NULL;
         file->outcome = allocate(sizeof *file->outcome);
         *file->outcome = (struct outcome){1, E_OK, OFFSET_UNKNOWN, OFFSET_UNKNOWN};
-        host_wake(&file->fs->files->dirtied);
+        file_activate(file);
     }
     ASSERT(appends || !file->appended.bytes); /* rule 1 */
     err_t err = E_OK;
@@ -116,9 +136,7 @@ err_t file_buffer_write(struct file *file, uint64_t offset, struct slice data, s
     if (err)
         return commit_end(file, err, false);
     count_buffered(file);
-    bool due = file->fs->files->buffered_bytes > BUFFERED_BYTES_MAX || file->appended.bytes >= APPENDED_BYTES_MAX ||
-               file->counts.changed >= COMMIT_BLOCKS_MAX || host_now() >= file->commit_at;
-    if (due)
+    if (is_full(file) || host_now() >= file->commit_at)
         return file_commit(file);
     return E_OK;
 }

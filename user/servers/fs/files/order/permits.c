@@ -260,7 +260,7 @@ static void give_up_permits(struct file *file)
 static err_t end_earlier_runs(struct fs *fs, uint32_t node, uint32_t run)
 {
     err_t err = E_OK;
-    for (struct file *file = fs->files->open; file; file = file->next) {
+    EACH_OPEN_FILE (file, fs) {
         const struct arbiter_name arbiter = arbitration_of(&file->inode).arbiter;
         if (arbiter.node != node || arbiter.run == run)
             continue;

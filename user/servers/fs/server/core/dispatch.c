@@ -1,4 +1,5 @@
 /* Gives each request of a peer to the module that serves it. */
+#include "files/accounts/reserve.h"
 #include "files/accounts/usage.h"
 #include "files/joint/joint.h"
 #include "files/uses.h"
@@ -26,7 +27,8 @@ static void serve_node_request(struct fs *fs, struct envelope *request)
     } else if (request->header.op == RPC_SWEEP) {
         sweep_serve(fs, &request->header);
     } else if (request->header.op == RPC_LOW_SPACE) {
-        fs->accounts->is_warned |= request->header.object == SPACE_IS_LOW;
+        if (request->header.object == SPACE_IS_LOW)
+            reserve_note_warning(fs);
         fs->accounts->is_crowded = true;
     } else if (request->header.op == RPC_RECALL) {
         leases_serve_recall(fs, request);

@@ -99,6 +99,7 @@ void fs_create(struct fs *fs)
     CREATE(fs->mappings);
     CREATE(fs->manager);
     CREATE(fs->snapshots);
+    list_init(&fs->files->active);
     fs->drives = allocate(DRIVES_MAX * sizeof *fs->drives);
     fs->rpc->serve = dispatch_request;
     fs->volume->create = volume_create;
