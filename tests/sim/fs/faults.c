@@ -89,7 +89,7 @@ static void use_register(struct fs *fs)
         struct linear_op *op = invoke(which, LINEAR_CAS, record.number, ++last_number);
         record.number = op->b;
         if (op->b % 4)
-            (void)handover_request(fs, value, true);
+            (void)handover_request(fs, value);
         complete(op, register_swap(fs, value, SLICE_OF(record), HOUSEKEEPING, NULL));
     }
     value_drop(value);

@@ -218,12 +218,9 @@ static void hand_over_once(void)
     OK(set_counter(2, read_counter(2)));
     OK(set_counter(1, read_counter(1)));
     const struct value *first = read_counter(1), *second = read_counter(2), *third = read_counter(3);
-    OK(handover_request(on(2), second, true));
-    EXPECT_ERROR(handover_request(on(3), third, true), E_BUSY);
-    pause_for(SECOND);
-    OK(handover_request(on(3), third, true));
-    EXPECT_ERROR(handover_request(on(2), second, true), E_BUSY); /* a turn without a promise counts too */
-    EXPECT_ERROR(handover_request(on(1), first, true), E_BUSY);
+    OK(handover_request(on(2), second));
+    EXPECT_ERROR(handover_request(on(3), third), E_BUSY);
+    EXPECT_ERROR(handover_request(on(1), first), E_BUSY);
     EXPECT(!first->promised && second->promised && !third->promised);
     OK(set_counter(3, third));
     EXPECT_ERROR(set_counter(2, second), E_CONFLICT);

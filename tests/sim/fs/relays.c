@@ -144,20 +144,20 @@ static uint32_t at_front, served;
 
 static void stand_in_queue(struct fs *fs)
 {
-    struct queue_place place = {0};
-    EXPECT(queues_await_front(fs, &place, inodes[0]) && place.keeper && !at_front++);
+    struct queue_places places = {0};
+    EXPECT(queues_await_front(fs, &places, inodes[0]) && !at_front++);
     pause_for(FRONT_TERM * 9 / 10); /* the last ones wait for longer than one request may */
     at_front--;
     served++;
-    queues_leave(fs, &place);
+    queues_leave(fs, &places);
 }
 
-static void servers_take_turns(void)
+static void servers_queue(void)
 {
-    struct queue_place place = {0};
+    struct queue_places places = {0};
     const uint32_t keeper = machine_of(roster_place(on(ASKER)->roster, inodes[0]).replicas[0].node);
     const uint32_t other = keeper % MACHINES_MAX + 1;
-    EXPECT(queues_await_front(on(other), &place, inodes[0]) && place.keeper == number_of(keeper));
+    EXPECT(queues_await_front(on(other), &places, inodes[0]) && on(keeper)->queues->kept.bytes);
     power_off(other);
     for (uint32_t node = 1; node <= MACHINES_MAX; node++)
         if (node != other)
@@ -197,7 +197,7 @@ void scenario_relays(void)
     }
     await_health(on(ASKER));
     world.delay_of = delay_of;
-    servers_take_turns();
+    servers_queue();
     questions_share_a_round();
     late_question_gets_its_own_round();
     relays_fail();

@@ -15,11 +15,6 @@ bool fs_is_in_large_cluster(struct fs *fs)
     return host_node_count(fs) > NODES_MAX;
 }
 
-bool fs_is_crowded(struct fs *fs)
-{
-    return host_node_count(fs) > UNCROWDED_NODES_MAX;
-}
-
 err_t fs_find_nodes_up(struct fs *fs, struct node_set *up)
 {
     struct array nodes = {0};

@@ -7,9 +7,7 @@
 #include <base/hash_table.h>
 #include <base/levels.h>
 
-#define PATIENCE            (20 * SECOND) /* until an operation without a quorum fails */
-#define UNCROWDED_NODES_MAX 8u
-#define CONTENTION_PATIENCE (60 * SECOND) /* until one that keeps losing to other writers fails; but see file_retry */
+#define PATIENCE (20 * SECOND) /* until an operation without a quorum fails */
 
 /* Registers with fixed ids. */
 enum { ROOT_INODE = 1, ID_RANGES_REGISTER = 2, RENAME_REGISTER = 3 };
@@ -81,12 +79,14 @@ struct retry {
     uint32_t attempts;
 };
 
+/* For a change that is repeated after each conflict. A conflict shows that the replicas answer, and that another change
+ * has succeeded. So only an attempt's own error ends it. */
+#define WHILE_CONFLICTS ((struct retry){.deadline = DEADLINE_NEVER})
+
 bool fs_has_level(struct fs *fs, uint32_t level); /* blocks */
 /* In a *large* cluster, which has more than NODES_MAX nodes, routine work involves only the nodes of the roster. The
  * others are *clients*. A small cluster has none: all its nodes take part, also those without a store. */
 bool fs_is_in_large_cluster(struct fs *fs);
-/* In a *crowded* cluster, so many servers may want one register that they cannot leave their order to chance. */
-bool fs_is_crowded(struct fs *fs);
 err_t fs_find_nodes_up(struct fs *fs, struct node_set *up); /* blocks */
 /* A number that no other call on any node returns. */
 uint64_t fs_token(struct fs *fs);

@@ -17,10 +17,10 @@ static const char *const sentences[FINDINGS] = {
 static uint32_t counts[FINDINGS];
 static uint64_t troubled_at[MACHINES_MAX + 1], paused_at[MACHINES_MAX + 1];
 
-static void note(enum finding finding, const struct fs *fs)
+static void note(enum finding finding, const struct fs *fs, uint64_t taken)
 {
     if (world.is_strict)
-        violated(sentences[finding], "on node %u", fs->node);
+        violated(sentences[finding], "on node %u after %llu ms", fs->node, taken / MILLISECOND);
     if (world.trace)
         printf("%9.3f node %u: not so: %s\n", (double)true_now() / SECOND, fs->node, sentences[finding]);
     counts[finding]++;
@@ -88,13 +88,13 @@ void service_note_call(struct observed_call call, uint64_t since_at, err_t err, 
     if (err == E_IO || taken > LONGEST_WAIT)
         watch_nodes();
     if (err == E_IO && troubled_at[node] < since_at)
-        note(NEEDLESS_FAILURE, call.fs);
+        note(NEEDLESS_FAILURE, call.fs, taken);
     if (err == E_IO && taken > LONGEST_FAILURE && paused_at[node] < call.begun_at && !may_wait)
-        note(LATE_FAILURE, call.fs);
+        note(LATE_FAILURE, call.fs, taken);
     if (!err && taken > LONGEST_WAIT && troubled_at[node] < call.begun_at && !may_wait)
-        note(LONG_WAIT, call.fs);
+        note(LONG_WAIT, call.fs, taken);
     if (!counts[LATE_COMMIT] && has_late_commit(call.fs, true_now() - troubled_at[node]))
-        note(LATE_COMMIT, call.fs);
+        note(LATE_COMMIT, call.fs, taken);
 }
 
 void oracles_begin(void)

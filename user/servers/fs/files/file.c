@@ -1,7 +1,6 @@
 /* The table of open inodes. */
 #include "files/file.h"
 #include "files/history/frozen.h"
-#include "quorum/queues.h"
 
 struct range_request {
     uint64_t offset;
@@ -141,46 +140,29 @@ uint64_t file_size(const struct file *file, const struct inode *committed)
     return larger(committed->fields.bytes + file->appended.bytes, file->end);
 }
 
-/* Blocks. The time in the queue does not count towards the deadline, and a pause at the front would delay the others.
- */
-static void await_front(struct file *file, struct queue_place *place, struct retry *retry)
-{
-    const uint64_t began_at = host_now();
-    if (!queues_await_front(file->fs, place, file->id) || !place->keeper)
-        return;
-    retry->deadline += host_now() - began_at;
-    retry->attempts = 0;
-}
-
 /* One conflict shows no rival, since the inode may have been old. After the second, the change queues. */
-static err_t repeat(struct file *file, struct queue_place *place, err_t (*attempt)(struct file *, void *),
-                    void *context)
+static err_t repeat(struct file *file, err_t (*attempt)(struct file *, void *), void *context)
 {
-    struct retry retry = retry_for(CONTENTION_PATIENCE);
-    for (;;) {
+    for (struct retry retry = WHILE_CONFLICTS;;) {
         err_t err = attempt(file, context);
         if (!err || err == E_IO || err == E_FULL)
             return err;
         uint64_t version = file->inode.value->history.version;
         if (err == E_AGAIN && retry.attempts)
             return err;
-        if (err == E_CONFLICT && retry.attempts)
-            await_front(file, place, &retry);
-        if (!retry_again(&retry))
-            return E_IO;
+        if (err == E_CONFLICT && retry.attempts && queues_await_front(file->fs, &file->places, file->id))
+            retry.attempts = 0; /* a pause at the front would delay the others */
+        (void)retry_again(&retry);
         TRY(file_refresh(file));
         if (err != E_CONFLICT && version == file->inode.value->history.version)
             return err == E_NOT_FOUND ? E_IO : err;
-        if (err == E_CONFLICT && version != file->inode.value->history.version)
-            retry.deadline = host_now() + CONTENTION_PATIENCE;
     }
 }
 
 err_t file_retry(struct file *file, err_t (*attempt)(struct file *, void *), void *context)
 {
-    struct queue_place place = {0};
-    const err_t err = repeat(file, &place, attempt, context);
-    queues_leave(file->fs, &place);
+    const err_t err = repeat(file, attempt, context);
+    queues_leave(file->fs, &file->places);
     return err;
 }
 

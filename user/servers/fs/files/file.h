@@ -6,6 +6,7 @@
 #include "files/contents/tree.h"
 #include "files/gathering.h"
 #include "files/order/permits.h"
+#include "quorum/queues.h"
 
 #include <base/list.h>
 
@@ -110,6 +111,7 @@ struct file {
     bool is_committing;
     struct event batch_ended;
     struct permits permits;
+    struct queue_places places; /* of the change that file_retry repeats */
 
     uint32_t overtaken;      /* how often other contents arrived than those that this node committed */
     uint32_t foreign_edits;  /* how often an inode arrived that another node may have written to */

@@ -14,7 +14,6 @@
  * The server takes these locks with CLUSTER_FOR_CLIENTS, so the kernel does not freeze it and its replicas. */
 #include "files/accounts/holdings.h"
 #include "files/uses.h"
-#include "quorum/handover.h"
 
 #include <vfs/locks.h>
 
@@ -28,7 +27,6 @@ struct lock_change {
     struct array kept; /* this node's other locks afterwards */
     uint32_t user;
     uint64_t task;
-    uint64_t gives_way_until; /* to a server that has the turn to change the inode */
 };
 
 struct lock_saving {
@@ -290,8 +288,8 @@ static err_t try_publish(struct file *file, void *context)
     }
     if (!err && acquires && locks.bytes > LOCKS_MAX * sizeof(struct range_lock))
         err = E_FULL;
-    if (!err && host_now() < change->gives_way_until && handover_take(file->fs, next.value) != E_OK)
-        err = E_CONFLICT;
+    if (!err)
+        err = queues_admit(file->fs, &file->places, next.value);
     if (!err)
         err = file_swap(file, &next, UNSEEN);
     array_free(&locks);
@@ -322,7 +320,6 @@ static err_t publish(struct file *file, struct lock_change *change)
         file_commit(file);
         if (!same && releases_stores(file, change) && file->fs->mapped->commit_stores(file) != E_OK)
             file->fs->mapped->leave_stores(file);
-        change->gives_way_until = host_now() + HEDGE_DELAY;
         err = file_retry(file, try_publish, change);
         if (err != E_AGAIN)
             file->locks_unpublished = err == E_IO || err == E_FULL;

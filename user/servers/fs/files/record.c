@@ -125,7 +125,7 @@ static err_t try_to_decide(struct fs *fs, const struct value *record, bool is_ov
     enum state next = is_overdue ? DELETED : PENDING;
     if (state_of(record) == STAGED)
         TRY(judge_staged(fs, record, is_overdue, &next));
-    if (next == COMMITTED && !is_overdue && handover_request(fs, record, true) != E_OK)
+    if (next == COMMITTED && !is_overdue && handover_request(fs, record) != E_OK)
         return E_OK;
     struct buffer *payload = next == COMMITTED ? encode_commit(record) : NULL;
     if (next == COMMITTED || next == DELETED)
@@ -160,7 +160,7 @@ static err_t resolve(struct fs *fs, const struct value *intent, bool gives_way)
     if (!transaction_of(intent))
         return E_CORRUPT;
     TRY(await_outcome(fs, transaction_of(intent), &committed));
-    if (gives_way && handover_request(fs, intent, true) != E_OK)
+    if (gives_way && handover_request(fs, intent) != E_OK)
         return E_BUSY;
     err_t err = register_swap(fs, intent, outcome_of_intent(intent, committed), HOUSEKEEPING, NULL);
     return err == E_CONFLICT ? E_OK : err;
@@ -169,7 +169,7 @@ static err_t resolve(struct fs *fs, const struct value *intent, bool gives_way)
 err_t record_read(struct fs *fs, uint64_t id, struct value **value)
 {
     struct retry polite = retry_for(HEDGE_DELAY);
-    for (uint64_t deadline = host_now() + CONTENTION_PATIENCE; host_now() < deadline;) {
+    for (;;) {
         TRY(register_read(fs, id, value));
         if (record_type(*value) != RECORD_INTENT)
             return E_OK;
@@ -181,7 +181,6 @@ err_t record_read(struct fs *fs, uint64_t id, struct value **value)
         else
             TRY(err);
     }
-    return E_IO;
 }
 
 /* ---- changes after a staged transaction ---- */

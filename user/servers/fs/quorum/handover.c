@@ -4,8 +4,8 @@
  *    two values. If the answer is lost, nobody has it.
  * 2. The ballot still names its first proposer, which never chooses that round itself (register.c).
  * 3. The promise may have been overtaken. The accept then fails, as it would for the first proposer.
- * 4. The last writer gives one server at a time the *turn*, with or without a promise. Otherwise the losers of one
- *    conflict would keep overtaking each other. A turn lasts for HEDGE_DELAY, and safety does not depend on it. */
+ * 4. A request marks the register as *wanted*, so that its last writer queues for the next change (queues.h).
+ * 5. A promise is *taken* once a server has begun a change with it. Others then wait briefly for that change. */
 #include "quorum/handover.h"
 
 /* NULL unless the cached value has that ballot. */
@@ -16,11 +16,6 @@ static struct value *cached_under(struct fs *fs, uint64_t id, struct paxos_ballo
         return cached;
     value_drop(cached);
     return NULL;
-}
-
-static bool is_turn_of_another(const struct value *value, uint32_t node)
-{
-    return value->turn.given_at && value->turn.node != node && host_now() < value->turn.given_at + HEDGE_DELAY;
 }
 
 static err_t ask(struct fs *fs, uint32_t node, const struct value *value)
@@ -40,26 +35,34 @@ static err_t ask(struct fs *fs, uint32_t node, const struct value *value)
 }
 
 /* Blocks while another task of this server proposes, as a swap would. */
-static bool is_overtaken_here(struct fs *fs, const struct value *value)
+static err_t check_here(struct fs *fs, const struct value *value, bool *has_promise)
 {
     const uint64_t deadline = host_now() + HEDGE_DELAY;
     while (register_is_claimed(fs, value->id) && host_now() < deadline)
         host_wait(&fs->registers->unclaimed, deadline);
     struct value *cached = register_cached(fs, value->id);
-    const bool is_overtaken = cached && cached->history.version > value->history.version;
+    if (!cached)
+        return E_OK;
+    const bool is_own = value_writer(value) == fs->node;
+    err_t err = E_OK;
+    *has_promise = cached->promised && value_same(cached, value);
+    if (cached->history.version > value->history.version)
+        err = E_CONFLICT;
+    else if (is_own && (cached->is_wanted || (cached->is_taken && !cached->promised)))
+        err = E_BUSY;
+    else if (*has_promise)
+        cached->is_taken = true;
     value_drop(cached);
-    return is_overtaken;
+    return err;
 }
 
-err_t handover_request(struct fs *fs, const struct value *value, bool is_shared)
+err_t handover_request(struct fs *fs, const struct value *value)
 {
     const uint32_t writer = value_writer(value);
-    if (is_overtaken_here(fs, value))
-        return E_CONFLICT;
-    if (value->history.count < (is_shared ? 1 : 2) || value->ballot.epoch != fs->roster->epoch)
+    bool has_promise = false;
+    TRY(check_here(fs, value, &has_promise));
+    if (has_promise || !writer || writer == fs->node || value->ballot.epoch != fs->roster->epoch)
         return E_OK;
-    if (writer == fs->node)
-        return is_turn_of_another(value, fs->node) ? E_BUSY : E_OK;
     if (node_set_has(&fs->rpc->suspects, writer) || !fs_has_level(fs, LEVEL_HANDOVERS))
         return E_OK;
     const err_t err = ask(fs, writer, value);
@@ -70,31 +73,17 @@ err_t handover_request(struct fs *fs, const struct value *value, bool is_shared)
     return err == E_CONFLICT || err == E_BUSY ? err : E_OK;
 }
 
-/* Turns and promises are noted in the cached value, which may be another copy. */
-err_t handover_take(struct fs *fs, struct value *value)
+static err_t hand_over(struct fs *fs, struct value *cached, struct handover request)
 {
-    struct value *cached = register_cached(fs, value->id);
-    struct value *noted = cached && value_same(cached, value) ? cached : value;
-    const bool is_own = value_writer(noted) == fs->node;
-    err_t err = E_OK;
-    if (!noted->promised || is_own)
-        err = handover_request(fs, noted, true);
-    if (!err && is_own)
-        noted->turn = (struct turn){host_now(), fs->node};
-    value_drop(cached);
-    return err;
-}
-
-static err_t hand_over(struct fs *fs, struct value *cached, uint32_t node, struct handover request)
-{
+    cached->is_wanted = true;
     if (cached->history.version > request.version)
         return E_CONFLICT;
-    if (register_is_claimed(fs, cached->id) || is_turn_of_another(cached, node))
+    if (register_is_claimed(fs, cached->id) || (cached->is_taken && cached->history.version == request.version))
         return E_BUSY;
-    cached->turn = (struct turn){host_now(), node};
     if (!cached->promised || paxos_compare(cached->ballot, request.accepted) != 0)
         return E_NOT_FOUND;
     cached->promised = false;
+    cached->is_taken = true;
     return E_OK;
 }
 
@@ -107,7 +96,7 @@ err_t handover_serve(struct fs *fs, const struct envelope *request)
     struct value *cached = register_cached(fs, request->header.object);
     err_t err = E_NOT_FOUND;
     if (cached)
-        err = hand_over(fs, cached, request->node, body);
+        err = hand_over(fs, cached, body);
     value_drop(cached);
     return err;
 }

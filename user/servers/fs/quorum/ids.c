@@ -59,17 +59,14 @@ static bool needs_ids(const struct fs *fs)
 
 err_t fs_reserve_ids(struct fs *fs)
 {
-    struct retry retry = retry_for(CONTENTION_PATIENCE);
-    while (needs_ids(fs)) {
-        struct queue_place place = {0};
-        const uint64_t began_at = host_now();
-        (void)queues_await_front(fs, &place, ID_RANGES_REGISTER);
-        retry.deadline += host_now() - began_at;
+    for (struct retry retry = WHILE_CONFLICTS; needs_ids(fs) && retry_again(&retry);) {
+        struct queue_places places = {0};
+        (void)queues_await_front(fs, &places, ID_RANGES_REGISTER);
         err_t err = E_OK;
         if (needs_ids(fs))
             err = claim_id_range(fs);
-        queues_leave(fs, &place);
-        if (err && (err != E_CONFLICT || !retry_again(&retry)))
+        queues_leave(fs, &places);
+        if (err && err != E_CONFLICT)
             return E_IO;
     }
     return E_OK;

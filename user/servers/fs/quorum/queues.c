@@ -1,14 +1,20 @@
 #include "quorum/queues.h"
-#include "peers/rpc.h"
+#include "quorum/handover.h"
 
-#define WAIT_LIMIT     (RPC_PATIENCE / 2) /* of one request */
-#define KEEPER_TICK    (SECOND / 4)
-#define QUEUE_PATIENCE (10 * CONTENTION_PATIENCE) /* of a server, in all */
+#define WAIT_LIMIT  (RPC_PATIENCE / 2) /* of one request */
+#define KEEPER_TICK (SECOND / 4)
 
 _Static_assert(WAIT_LIMIT + 2 * KEEPER_TICK < RPC_PATIENCE, "a keeper answers in time");
 
+struct place {
+    uint64_t id, until;
+    uint64_t call; /* that was granted */
+    uint32_t keeper;
+};
+
 struct kept_queue {
     uint64_t id;
+    uint32_t front; /* the node, or 0 */
     uint64_t front_call, front_until;
     struct queue newer, older; /* requests that came since `aged_at`, and before */
     uint64_t aged_at;
@@ -16,14 +22,15 @@ struct kept_queue {
 
 /* ---- the caller ---- */
 
-static err_t ask(struct fs *fs, uint32_t keeper, uint64_t id, struct queue_place *place)
+static err_t ask(struct fs *fs, uint32_t keeper, uint64_t id, struct queue_places *places)
 {
     struct call call;
     struct event answered = {0};
     rpc_start(fs, &call, &answered, keeper, (struct rpc_header){.op = RPC_QUEUE, .object = id}, NULL);
     const err_t err = rpc_wait(&call, host_now() + RPC_PATIENCE);
+    const struct place place = {id, host_now() + FRONT_TERM, call.id, keeper};
     if (!err) {
-        *place = (struct queue_place){id, host_now() + FRONT_TERM, call.id, keeper};
+        array_add(&places->held, SLICE_OF(place));
         ids_set(&fs->queues->fronts, id, true);
     }
     if (err == E_TIMED_OUT)
@@ -32,45 +39,100 @@ static err_t ask(struct fs *fs, uint32_t keeper, uint64_t id, struct queue_place
     return err;
 }
 
-bool queues_await_front(struct fs *fs, struct queue_place *place, uint64_t id)
+/* Rule 4. Leaves the queues of that id and all higher ones. */
+static void leave_from(struct fs *fs, struct queue_places *places, uint64_t id)
 {
-    if (!fs_is_crowded(fs) || (place->id == id && host_now() < place->until) || !fs_has_level(fs, LEVEL_MANY_NODES))
-        return false;
-    queues_leave(fs, place);
-    if (ids_contain(array_slice(&fs->queues->fronts), id))
-        return false;
-    const struct placement placement = roster_place(fs->roster, id);
-    const uint64_t deadline = host_now() + QUEUE_PATIENCE;
-    for (uint32_t i = 0; i < placement.count && !place->keeper && host_now() < deadline;) {
-        const uint32_t keeper = placement.replicas[i].node;
-        if (node_set_has(&fs->rpc->suspects, keeper) || ask(fs, keeper, id, place) != E_AGAIN)
-            i++;
+    while (places->held.bytes) {
+        const struct place last = ((const struct place *)places->held.at)[places->held.bytes / sizeof last - 1];
+        if (last.id < id)
+            return;
+        struct buffer *body = buffer_join(SLICE_OF(last.call), NO_BYTES);
+        rpc_notify(fs, last.keeper, (struct rpc_header){.op = RPC_QUEUE, .object = last.id}, body);
+        buffer_drop(body);
+        ids_set(&fs->queues->fronts, last.id, false);
+        places->held.bytes -= sizeof last;
     }
-    return true;
 }
 
-void queues_leave(struct fs *fs, struct queue_place *place)
+void queues_leave(struct fs *fs, struct queue_places *places)
 {
-    if (!place->keeper)
-        return;
-    struct buffer *body = buffer_join(SLICE_OF(place->call), NO_BYTES);
-    rpc_notify(fs, place->keeper, (struct rpc_header){.op = RPC_QUEUE, .object = place->id}, body);
-    buffer_drop(body);
-    ids_set(&fs->queues->fronts, place->id, false);
-    *place = (struct queue_place){0};
+    leave_from(fs, places, 0);
+    array_free(&places->held);
+}
+
+bool queues_await_front(struct fs *fs, struct queue_places *places, uint64_t id)
+{
+    EACH (const struct place, place, places->held) {
+        if (place->id == id && host_now() < place->until)
+            return false;
+    }
+    leave_from(fs, places, id);
+    if (ids_contain(array_slice(&fs->queues->fronts), id) || !fs_has_level(fs, LEVEL_MANY_NODES))
+        return false;
+    const struct placement placement = roster_place(fs->roster, id);
+    for (uint32_t i = 0; i < placement.count; i++) {
+        const uint32_t keeper = placement.replicas[i].node;
+        err_t err = E_AGAIN;
+        while (err == E_AGAIN && !node_set_has(&fs->rpc->suspects, keeper))
+            err = ask(fs, keeper, id, places);
+        if (!err)
+            return true;
+    }
+    return false;
+}
+
+/* Blocks. Without the promise, only a read tells that. It costs less than a prepare phase in vain. */
+static bool is_stale(struct fs *fs, const struct value *value)
+{
+    struct value *newest = register_cached(fs, value->id);
+    if (!newest || !newest->promised) {
+        value_drop(newest);
+        if (register_read(fs, value->id, &newest) != E_OK)
+            return false;
+    }
+    const bool is_replaced = !value_same(newest, value);
+    value_drop(newest);
+    return is_replaced;
+}
+
+err_t queues_admit(struct fs *fs, struct queue_places *places, const struct value *value)
+{
+    if (!value_writer(value) || value_writer(value) == fs->node) {
+        const err_t rival = handover_request(fs, value);
+        if (!rival || rival == E_CONFLICT)
+            return rival;
+    }
+    (void)queues_await_front(fs, places, value->id);
+    for (struct retry retry = retry_for(HEDGE_DELAY);;) { /* for a change that another server has begun */
+        struct value *cached = register_cached(fs, value->id);
+        if (cached)
+            cached->is_wanted = false;
+        value_drop(cached);
+        const err_t rival = handover_request(fs, value);
+        if (rival == E_CONFLICT || is_stale(fs, value))
+            return E_CONFLICT;
+        if (!rival || !retry_again(&retry))
+            return E_OK;
+    }
 }
 
 /* ---- the keeper ---- */
 
 static void advance(struct fs *fs, struct kept_queue *q)
 {
-    struct envelope *request = NULL;
-    if (host_now() >= q->front_until)
+    struct envelope *request;
+    if (q->front && host_now() >= q->front_until && q->front != fs->node)
+        node_set_add(&fs->rpc->suspects, q->front);
+    if (host_now() >= q->front_until || node_set_has(&fs->rpc->suspects, q->front))
+        q->front = 0;
+    while (!q->front && (q->older.first || q->newer.first)) {
         request = queue_pop(q->older.first ? &q->older : &q->newer);
-    if (request) {
-        q->front_call = request->header.call;
-        q->front_until = host_now() + FRONT_TERM;
-        rpc_reply(fs, request, E_OK, NULL);
+        if (!node_set_has(&fs->rpc->suspects, request->node)) {
+            q->front = request->node;
+            q->front_call = request->header.call;
+            q->front_until = host_now() + FRONT_TERM;
+        }
+        rpc_reply(fs, request, q->front ? E_OK : E_AGAIN, NULL);
     }
     if (host_now() < q->aged_at + WAIT_LIMIT / 2)
         return;
@@ -85,7 +147,7 @@ static void drop_unused(struct array *queues)
 {
     struct kept_queue *kept = queues->at;
     EACH (const struct kept_queue, q, *queues) {
-        if (q->newer.first || q->older.first || host_now() < q->front_until)
+        if (q->front)
             *kept++ = *q;
     }
     queues->bytes = (size_t)(kept - (struct kept_queue *)queues->at) * sizeof *kept;
@@ -117,11 +179,12 @@ static struct kept_queue *find_queue(struct fs *fs, uint64_t id)
 void queues_serve(struct fs *fs, struct envelope *request)
 {
     struct kept_queue *q = find_queue(fs, request->header.object);
+    node_set_remove(&fs->rpc->suspects, request->node);
     if (request->header.call) {
         queue_push(&q->newer, request);
     } else {
         if (slices_equal(buffer_slice(request->body), SLICE_OF(q->front_call)))
-            q->front_until = 0;
+            q->front = 0;
         envelope_free(request);
     }
     advance(fs, q);

@@ -1,22 +1,22 @@
-/* In a crowded cluster, the servers that want to change one register queue for it. If dozens tried at random times,
- * each would overtake the others' ballots, and none would finish.
+/* The servers that want to change one register queue for it. If they tried at random times, each would overtake the
+ * others' ballots, and among dozens none would finish.
  *
  * 1. The queue is on the first of the register's replicas that answers, its *keeper*, and only in memory.
  * 2. One server at a time is at the *front*, until it leaves or for FRONT_TERM. Its tasks share that place.
- *    An operation is in one queue at most.
- * 3. The keeper turns a request away before the caller would take it for silent. The caller then queues again.
- * 4. Safety does not depend on queues. A server that reaches no keeper goes on without a place. */
+ * 3. A register's last writer need not queue until another server has asked it for its promise (handover.c).
+ * 4. An operation takes its places in the order of the registers' ids, so two operations never wait for each other.
+ * 5. The keeper turns a request away before the caller would take it for silent. The caller then queues again.
+ *    A server that has overstayed or failed loses all its places in that way.
+ * 6. Safety does not depend on queues. A server that reaches no keeper goes on without a place. */
 #pragma once
 
-#include "fs.h"
+#include "quorum/register.h"
 
 #define FRONT_TERM (4 * SECOND) /* longer than a change takes on a loaded cluster */
 
-/* Zeroed, it is in no queue. */
-struct queue_place {
-    uint64_t id, until;
-    uint64_t call; /* that was granted */
-    uint32_t keeper;
+/* Those of one operation, which keeps them from one attempt to the next. Zeroed, it is in no queue. */
+struct queue_places {
+    struct array held; /* see queues.c */
 };
 
 struct queues {
@@ -25,8 +25,10 @@ struct queues {
     bool has_task;
 };
 
-/* Blocks until the place is at the front of that register's queue, and returns whether it had to ask. Does nothing
- * unless the cluster is crowded. */
-bool queues_await_front(struct fs *fs, struct queue_place *place, uint64_t id);
-void queues_leave(struct fs *fs, struct queue_place *place);
+/* Blocks until this server is the next to replace the value. E_CONFLICT: the value is stale. The caller then reads
+ * the register again, and keeps its place meanwhile. */
+err_t queues_admit(struct fs *fs, struct queue_places *places, const struct value *value);
+/* Blocks until this server is at the front of that register's queue. Returns whether it has got a new place. */
+bool queues_await_front(struct fs *fs, struct queue_places *places, uint64_t id);
+void queues_leave(struct fs *fs, struct queue_places *places);
 void queues_serve(struct fs *fs, struct envelope *request); /* takes the request, and does not block */

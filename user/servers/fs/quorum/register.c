@@ -7,8 +7,8 @@
  *   - A program's change is sent only in an epoch in which the node's lease was confirmed.
  *   - A change that a snapshot has overtaken is first made impossible, like one that conflicts, and then begun anew.
  *     A joint change that any epoch has overtaken is made impossible too, and ends as a conflict.
- *   - In a crowded cluster, a proposal that was outbid queues for its next round, unless its value may have been
- * accepted. The history tells of that only until 16 other servers have written. */
+ *   - A proposal that was outbid queues for its next round, unless its value may have been accepted. The history tells
+ *     of that only until 16 other servers have written. */
 #include "quorum/register.h"
 #include "quorum/chunk.h"
 #include "quorum/garbage.h"
@@ -64,10 +64,10 @@ static void inherit_promise(struct fs *fs, struct value *value)
     struct value *cached = register_cached(fs, value->id);
     if (cached && paxos_compare(cached->ballot, value->ballot) == 0) {
         value->promised = cached->promised;
+        value->is_taken = cached->is_taken;
         cached->promised = false;
     }
-    if (cached && value_same(cached, value))
-        value->turn = cached->turn;
+    value->is_wanted = cached && cached->is_wanted;
     value_drop(cached);
 }
 
@@ -347,13 +347,11 @@ static bool changes_foreign_value(const struct proposal *p)
     return p->expected && p->expected->history.count && p->expected->history.changes[0].writer != p->fs->node;
 }
 
-/* Blocks. The time in a queue does not count towards the deadline. A joint change does not queue, since the server at
- * the front may be waiting for it. */
-static bool await_next_round(struct proposal *batch, size_t count, struct retry *retry, struct queue_place *place)
+/* Blocks. The time in a queue does not count towards the deadline. */
+static bool await_next_round(struct proposal *batch, size_t count, struct retry *retry, struct queue_places *places)
 {
     const uint64_t began_at = host_now();
-    const bool may_queue = count == 1 && batch->was_outbid && !batch->sent && !batch->terms.joint_epoch;
-    if (may_queue && queues_await_front(batch->fs, place, batch->id))
+    if (count == 1 && batch->was_outbid && !batch->sent && queues_await_front(batch->fs, places, batch->id))
         retry->deadline += host_now() - began_at;
     return retry_again(retry);
 }
@@ -363,7 +361,7 @@ static void propose(struct fs *fs, struct proposal *batch, size_t count, uint64_
 {
     struct retry retry = {.deadline = started + PATIENCE};
     struct proposal *end = batch + count, *p;
-    struct queue_place place = {0};
+    struct queue_places places = {0};
     bool claimed = claim_all(fs, batch, count, retry.deadline);
     for (p = batch; p < end; p++) {
         if (!p->err && !claimed)
@@ -374,7 +372,7 @@ static void propose(struct fs *fs, struct proposal *batch, size_t count, uint64_
     for (p = batch; p < end; p++)
         if (!p->err)
             p->err = begin_first_round(p);
-    while (finish_round(batch, count) && await_next_round(batch, count, &retry, &place))
+    while (finish_round(batch, count) && await_next_round(batch, count, &retry, &places))
         for (p = batch; p < end; p++)
             if (p->err == E_AGAIN) {
                 p->err = check_lease(p, false, retry.deadline);
@@ -387,7 +385,7 @@ static void propose(struct fs *fs, struct proposal *batch, size_t count, uint64_
             p->err = E_IO;
     }
     host_wake(&fs->registers->unclaimed);
-    queues_leave(fs, &place);
+    queues_leave(fs, &places);
 }
 
 static void begin_change(struct fs *fs, const struct swap *swap, struct proposal *p)
@@ -570,7 +568,7 @@ static err_t await_agreement(struct fanout *f, struct value *known, struct value
         return err;
     fanout_send(f, fanout_all(f));
     fanout_wait_quorum(f);
-    const uint64_t taken = fs_is_crowded(f->fs) ? smaller(host_now() - f->started, RPC_PATIENCE / 2) : 0;
+    const uint64_t taken = smaller(host_now() - f->started, RPC_PATIENCE / 2);
     const uint64_t deadline = host_now() + larger(HEDGE_DELAY, taken);
     do
         err = take_agreed(f, known, value);
@@ -599,9 +597,9 @@ static err_t await_others_paxos(const struct fanout *first, struct value *known,
 static err_t finish_read(struct fanout *f, struct value *known, struct value **value)
 {
     err_t err = await_agreement(f, known, value);
-    if (err == E_AGAIN && f->header.epoch != f->fs->roster->epoch && fs_is_crowded(f->fs))
+    if (err == E_AGAIN && f->header.epoch != f->fs->roster->epoch)
         return register_read(f->fs, f->header.object, value); /* all clients may meet the new epoch at once */
-    if (err == E_AGAIN && fs_is_crowded(f->fs))
+    if (err == E_AGAIN)
         err = await_others_paxos(f, known, value);
     if (err != E_AGAIN)
         return err;

@@ -31,10 +31,7 @@ struct value {
     bool born;      /* for files/names/birth.c: the inode whose birth this shard records is known to exist */
     bool is_staged; /* for files/record.c: `payload` is the outcome of a transaction whose commit may be to come */
     bool used;      /* since the eviction hand last passed it */
-    struct turn {
-        uint64_t given_at; /* 0: never */
-        uint32_t node;
-    } turn; /* to replace this value; see handover.c */
+    bool is_wanted, is_taken; /* see rules 4 and 5 of handover.c */
     struct value *next_kept;
     struct value_lease lease;
     uint64_t id;

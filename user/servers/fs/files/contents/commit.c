@@ -11,7 +11,7 @@
  * seen a newer token of the same lock. The inode remembers the tokens of the last FENCES_MAX locks.
  * 4. Stores and writes never share a commit.
  * 5. A server that finds others committing the file offers its writes for a joint commit (files/joint/joint.h). If it
- *    cannot, it gives way to the server that has the turn (quorum/handover.c), but only for a while. */
+ *    cannot, it queues (quorum/queues.h). */
 #include "files/contents/commit.h"
 #include "files/accounts/promises.h"
 #include "files/joint/joint.h"
@@ -155,25 +155,27 @@ static err_t offer_on_each_base(struct file *file, struct commit *commit)
     }
 }
 
-/* Rule 5. One stale inode shows no rival, since the file may have changed long ago. */
+/* Rule 5. One stale inode shows no rival, since the file may have changed long ago. A server leaves the queue before it
+ * offers, since the combiner may be waiting behind it. */
 static err_t try_commit_writes(struct file *file, void *context)
 {
     struct commit *commit = context;
-    const bool has_rivals = file->nodes.expected > 1 && may_offer(file, commit);
-    err_t turn = has_rivals ? E_BUSY : handover_take(file->fs, file->inode.value);
-    if (turn == E_CONFLICT && !commit->was_stale) {
-        commit->was_stale = true;
-        return E_CONFLICT;
-    }
-    if (turn && may_offer(file, commit) && fs_has_level(file->fs, LEVEL_JOINT_COMMITS)) {
+    if (!commit->is_alone && may_offer(file, commit) && fs_has_level(file->fs, LEVEL_JOINT_COMMITS)) {
+        const err_t rival = file->nodes.expected > 1 ? E_BUSY : handover_request(file->fs, file->inode.value);
+        if (!rival)
+            return commit_try(file, commit);
+        if (rival == E_CONFLICT && !commit->was_stale) {
+            commit->was_stale = true;
+            return E_CONFLICT;
+        }
+        queues_leave(file->fs, &file->places);
         const err_t err = offer_on_each_base(file, commit);
         if (err != E_NOT_SUPPORTED)
             return err;
         file->nodes = (struct gathering){0};
-        turn = handover_take(file->fs, file->inode.value);
+        commit->is_alone = true;
     }
-    if (turn && host_now() < commit->gives_way_until)
-        return E_CONFLICT;
+    TRY(queues_admit(file->fs, &file->places, file->inode.value));
     return commit_try(file, commit);
 }
 
@@ -186,7 +188,6 @@ static err_t commit_writes(struct file *file, struct commit *commit)
     file->is_committing = true;
     reaper_throttle(file->fs);
     err_t err = uploads_wait(file->fs, &file->uploads);
-    commit->gives_way_until = host_now() + HEDGE_DELAY;
     if (!err)
         err = file_retry(file, try_commit_writes, commit);
     file->is_committing = false;

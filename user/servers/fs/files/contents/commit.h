@@ -16,7 +16,7 @@ struct commit {
     bool changed, maybe_applied;
     uint32_t joint_epoch; /* as in struct terms */
     bool was_stale;       /* an attempt began on an old inode */
-    uint64_t gives_way_until;
+    bool is_alone;        /* no combiner takes its writes */
 };
 
 err_t commit_try(struct file *file, void *commit); /* an attempt for file_retry */

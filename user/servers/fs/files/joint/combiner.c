@@ -1,11 +1,10 @@
 /* Collects the offers for a file, decides when to commit them, and answers them. joint.h has the rules.
  *
  * The combiner waits for offers as a node waits for syncs (files/gathering.h). Locks, mapped files and the writes of
- * movable tasks make no offers, and take turns instead. */
+ * movable tasks make no offers, and queue instead. */
 #include "files/accounts/usage.h"
 #include "files/joint/joint.h"
 #include "quorum/garbage.h"
-#include "quorum/handover.h"
 
 #define COMBINERS_MAX     64u /* on a server; each is a task */
 #define IDLE_TIME         SECOND
@@ -18,6 +17,7 @@ struct combiner {
     struct inode inode;   /* the newest that it knows; its value is NULL at first */
     struct offer *offers; /* in the order of their arrival, without those of the commit in flight */
     struct gathering gathering;
+    struct queue_places places;
     struct event changed;
 };
 
@@ -191,6 +191,7 @@ static void commit_ready(struct fs *fs, struct combiner *c)
     if (!offers)
         return;
     const err_t verdict = merge_and_commit(fs, &c->inode, offers, fs->roster->epoch);
+    queues_leave(fs, &c->places);
     c->gathering = gathering_after(gathering_of(offers), count_offers(offers) + count_offers(c->offers), began_at);
     if (verdict == E_CONFLICT)
         (void)update_inode(fs, c);
@@ -199,22 +200,6 @@ static void commit_ready(struct fs *fs, struct combiner *c)
         end_offer(fs, c, offer, offer->is_turned_away && verdict != E_NOT_SUPPORTED ? E_CONFLICT : verdict);
     }
     reaper_throttle(fs);
-}
-
-/* Blocks. Returns whether the inode is unchanged, and no other server is about to change it. */
-static bool await_turn(struct fs *fs, struct combiner *c)
-{
-    const uint64_t version = version_of(c);
-    struct retry retry = retry_for(HEDGE_DELAY);
-    err_t err;
-    for (;;) {
-        err = handover_take(fs, c->inode.value);
-        if (err != E_BUSY || !retry_again(&retry))
-            break;
-        if (read_inode(fs, c) != E_OK || version_of(c) != version)
-            return false;
-    }
-    return err != E_CONFLICT;
 }
 
 /* Blocks. */
@@ -227,10 +212,14 @@ static void take_step(struct fs *fs, struct combiner *c)
     }
     end_outdated(fs, c);
     const uint64_t due_at = commit_due_at(fs, c);
-    if (host_now() < due_at && c->offers)
+    if (!c->offers)
+        return;
+    if (host_now() < due_at)
         host_wait(&c->changed, smaller(due_at, host_now() + HEDGE_DELAY));
-    else if (c->offers && await_turn(fs, c))
+    else if (queues_admit(fs, &c->places, c->inode.value) == E_OK)
         commit_ready(fs, c);
+    else
+        (void)read_inode(fs, c);
 }
 
 static void combiner_task(struct fs *fs, void *argument)
@@ -239,6 +228,7 @@ static void combiner_task(struct fs *fs, void *argument)
     do {
         while (c->offers)
             take_step(fs, c);
+        queues_leave(fs, &c->places);
         host_wait(&c->changed, host_now() + IDLE_TIME);
     } while (c->offers);
     struct combiner **link = &fs->joint->combiners;

@@ -131,7 +131,7 @@ err_t directory_make_room(struct view *view, const struct slot *slot)
         return E_FULL;
     TRY(birth_end(view, slot->shard));
     TRY(view_validate(view));
-    TRY(view_take_turn(view, slot->shard));
+    TRY(view_queue_for(view, slot->shard));
     uint64_t first = fs_take_ids(view->fs, SHARD_FANOUT);
     err_t err = create_children(view->fs, slot, first);
     if (!err) {

@@ -235,7 +235,7 @@ static err_t try_drop_link(struct fs *fs, struct inode *inode, uint64_t dropped,
 
 err_t links_drop(struct fs *fs, struct garbage link, bool is_open)
 {
-    struct retry retry = retry_for(PATIENCE);
+    struct retry retry = WHILE_CONFLICTS;
     err_t err;
     do {
         struct inode inode;

@@ -177,7 +177,7 @@ static err_t create_at(struct view *view, const struct vfs_place *place, struct 
     struct tenure tenure;
     TRY(view->fs->naming->create(&r->change, &slot, &inode, &tenure));
     TRY(view->fs->naming->record(&r->change));
-    TRY(view_take_turn(view, slot.shard));
+    TRY(view_queue_for(view, slot.shard));
     TRY(fs_reserve_ids(view->fs));
     uint64_t id = fs_take_ids(view->fs, 1);
     if (r->opening)

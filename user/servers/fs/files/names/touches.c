@@ -28,18 +28,18 @@ static void touch_task(struct fs *fs, void *unused)
     struct array *touches = &fs->touches->pending;
     while (touches->bytes) {
         const struct touch touch = *(const struct touch *)touches->at;
-        struct queue_place place = {0};
+        struct queue_places places = {0};
         if (host_now() < touch.due_at) {
             pause_for(touch.due_at - host_now());
             continue;
         }
         touches->bytes -= sizeof touch;
         memmove(touches->at, (const struct touch *)touches->at + 1, touches->bytes);
-        (void)queues_await_front(fs, &place, touch.directory);
-        struct retry retry = retry_for(PATIENCE);
+        (void)queues_await_front(fs, &places, touch.directory);
+        struct retry retry = WHILE_CONFLICTS;
         while (try_touch(fs, touch) == E_CONFLICT && retry_again(&retry))
             continue;
-        queues_leave(fs, &place);
+        queues_leave(fs, &places);
     }
     array_free(touches);
     fs->touches->has_task = false;

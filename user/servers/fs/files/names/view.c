@@ -8,14 +8,13 @@
 #include "quorum/queues.h"
 
 #define DANGLING_ATTEMPTS 6u /* a reference to a missing inode is a race at first, then damage */
-#define POLITE_ATTEMPTS   9u /* after which an operation overtakes other writers */
 #define SHORT_PATH_ITEMS  12u
 #define SPARE_ITEMS       8u
 
 struct view_item {
     struct inode inode;     /* first, so that it leads back to the item */
     struct view_item *next; /* ordered by id, so that transactions rarely abort each other */
-    bool validated, changed, touched, has_turn, is_spare;
+    bool validated, changed, touched, is_admitted, is_spare;
 };
 
 static bool needs_validation(const struct view_item *item)
@@ -110,7 +109,7 @@ static err_t add_item(struct view *view, struct view_item **link, struct value *
         register_keep(view->fs, value->id);
     /* A split shard changes only when its children are deleted, which their validation shows. */
     item->validated = is_validated || (fields->header.type == RECORD_SHARD && fields->children);
-    item->changed = item->touched = item->has_turn = false;
+    item->changed = item->touched = item->is_admitted = false;
     item->next = *link;
     *link = item;
     return E_OK;
@@ -196,26 +195,25 @@ static err_t write_changes(const struct view *view, struct slice writes, struct 
     return record_swap(view->fs, change, other, NULL);
 }
 
-err_t view_take_turn(struct view *view, struct inode *inode)
+/* The only writer of a file has mostly finished long ago. */
+err_t view_queue_for(struct view *view, struct inode *inode)
 {
     struct view_item *item = (struct view_item *)inode;
     const bool is_shared = inode->fields.header.type == RECORD_SHARD || inode->fields.header.type == FILE_DIRECTORY;
-    if (is_shared && !view->is_in_front && fs_is_crowded(view->fs) && value_writer(inode->value) != view->fs->node) {
-        TRY(fs_reserve_ids(view->fs)); /* or it would wait for them at the front */
-        view->is_in_front = true;
-        view->has_queued = queues_await_front(view->fs, view->place, inode->value->id);
-    }
-    if (!item->has_turn)
-        item->has_turn = handover_request(view->fs, inode->value, is_shared) == E_OK || !view->gives_way;
-    return item->has_turn ? E_OK : E_CONFLICT;
+    if (item->is_admitted || (!is_shared && inode->value->history.count < 2))
+        return E_OK;
+    TRY(fs_reserve_ids(view->fs)); /* or it would wait for them at the front */
+    TRY(queues_admit(view->fs, view->places, inode->value));
+    item->is_admitted = true;
+    return E_OK;
 }
 
 /* An attempt that ends here has cost no flush. */
-static err_t request_promises(struct view *view)
+static err_t queue_for_changed(struct view *view)
 {
     for (struct view_item *item = view->items; item; item = item->next)
         if (item->changed)
-            TRY(view_take_turn(view, &item->inode));
+            TRY(view_queue_for(view, &item->inode));
     return E_OK;
 }
 
@@ -223,7 +221,7 @@ static bool touch_at_once(struct fs *fs, struct inode *directory)
 {
     if (host_calendar_time() / SECOND == directory->fields.modified_ns / SECOND)
         return false;
-    if (handover_request(fs, directory->value, true) != E_OK)
+    if (handover_request(fs, directory->value) != E_OK)
         return false;
     inode_mark_modified(directory);
     return inode_swap(fs, directory, HOUSEKEEPING, NULL) == E_OK;
@@ -239,7 +237,7 @@ err_t view_commit_beside(struct view *view, struct swap *other)
     struct array writes = {0};
     TRY(fs_reserve_ids(view->fs));
     TRY(view_validate(view));
-    TRY(request_promises(view));
+    TRY(queue_for_changed(view));
     for (struct view_item *item = view->items; item; item = item->next) {
         if (item->changed) {
             struct record_write write = {item->inode.value, inode_encode(&item->inode)};
@@ -282,40 +280,33 @@ static void view_end(struct view *view)
     array_free(&view->buffers);
 }
 
-static err_t repeat(struct fs *fs, struct queue_place *place, err_t (*operation)(struct view *, void *), void *context)
+static err_t repeat(struct fs *fs, struct queue_places *places, err_t (*operation)(struct view *, void *),
+                    void *context)
 {
     uint32_t lease = fs->lease->generation;
-    struct retry retry = retry_for(CONTENTION_PATIENCE);
+    struct retry retry = WHILE_CONFLICTS;
     struct view_item spare[SPARE_ITEMS];
     for (uint32_t dangling = 0; dangling < DANGLING_ATTEMPTS;) {
-        const uint64_t began_at = host_now();
-        struct view view = {.fs = fs,
-                            .lease = lease,
-                            .place = place,
-                            .spare = spare,
-                            .uncached = retry.attempts > 0,
-                            .gives_way = retry.attempts < POLITE_ATTEMPTS};
+        struct view view = {.fs = fs, .lease = lease, .places = places, .spare = spare, .uncached = retry.attempts > 0};
         err_t err = confirm(&view, operation(&view, context));
         view_end(&view);
         if (err != E_CONFLICT && err != E_GONE)
             return err;
         if (err == E_GONE)
             dangling++;
-        if (view.has_queued)
-            retry.deadline += host_now() - began_at;
-        if (view.committed) /* a preparatory step, such as a split, is progress */
-            retry = retry_for(CONTENTION_PATIENCE);
-        else if (!retry_again(&retry))
-            return E_IO;
+        if (view.committed) /* a preparatory step, such as a split, has met no rival */
+            retry = WHILE_CONFLICTS;
+        else
+            (void)retry_again(&retry);
     }
     return E_CORRUPT;
 }
 
 err_t view_run(struct fs *fs, err_t (*operation)(struct view *, void *), void *context)
 {
-    struct queue_place place = {0};
+    struct queue_places places = {0};
     TRY(volume_open(fs));
-    const err_t err = repeat(fs, &place, operation, context);
-    queues_leave(fs, &place);
+    const err_t err = repeat(fs, &places, operation, context);
+    queues_leave(fs, &places);
     return err;
 }

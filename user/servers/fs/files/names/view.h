@@ -9,9 +9,7 @@ struct view {
     struct fs *fs;
     uint32_t lease; /* its generation when the operation began */
     bool uncached, committed;
-    bool gives_way;               /* to a server that is changing the same inode */
-    struct queue_place *place;    /* which outlasts the attempt; see quorum/queues.h */
-    bool is_in_front, has_queued; /* for the first directory that it changes; it had to ask for that */
+    struct queue_places *places; /* which outlast the attempt; see quorum/queues.h */
     struct view_item *items;
     struct view_item *spare; /* the first items need no heap */
     uint32_t spares_taken;
@@ -31,9 +29,9 @@ void view_mark_changed(struct inode *inode);
 void view_delete(struct inode *inode);
 /* Updates the inode's times after the commit, at most once a second and not atomically. */
 void view_touch_later(struct inode *inode);
-/* Blocks. E_CONFLICT: another server changes the inode first. A commit asks anyway, so this is for an operation that
- * would leave garbage by then. */
-err_t view_take_turn(struct view *view, struct inode *inode);
+/* Blocks. E_CONFLICT: another server has changed the inode first. A commit queues anyway, so this is for an operation
+ * that would leave garbage by then. */
+err_t view_queue_for(struct view *view, struct inode *inode);
 /* Replaces `removed`, which lies in `part`, with `inserted`. */
 void view_splice(struct view *view, struct slice *part, struct slice removed, struct slice inserted);
 err_t view_validate(struct view *view);

@@ -44,14 +44,12 @@ static err_t try_begin(struct fs *fs, uint64_t id, uint32_t *term)
 
 err_t term_begin(struct fs *fs, uint64_t id, uint32_t *term)
 {
-    struct retry retry = retry_for(CONTENTION_PATIENCE);
+    struct retry retry = WHILE_CONFLICTS;
+    err_t err = E_AGAIN;
     TRY(volume_open(fs)); /* a request can reach a restarted server before the roster does */
-    while (retry_again(&retry)) {
-        const err_t err = try_begin(fs, id, term);
-        if (err != E_AGAIN)
-            return err;
-    }
-    return E_IO;
+    while (err == E_AGAIN && retry_again(&retry))
+        err = try_begin(fs, id, term);
+    return err;
 }
 
 /* ---- earlier runs ---- */
