@@ -77,7 +77,8 @@ TESTS_BY_PATH += \
   user/bin/shoal/jobs/%=host/cli,system,jobs,slurm,moves,images,debugging \
   user/lib/control/jobs/%,user/lib/control/logs/%,user/lib/control/submit/%=units,jobs,slurm,access \
   user/bin/mover/%=units,sim,moves,checkpoints,linux-moves,releases \
-  user/bin/mpi-rank/%=units,mpi,mpi-debian-13
+  lib/agent/%,user/bin/shoal/steps/%=units,sim,slurm,mpi,full-nodes \
+  user/bin/mpi-rank/%,user/lib/mpi/%=units,mpi,mpi-debian-13
 
 # Files and images.
 TESTS_BY_PATH += \

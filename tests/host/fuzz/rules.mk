@@ -13,14 +13,14 @@ FUZZ_RUNS_fs_rpc := 500
 FUZZ_RUNS_sftp := 500
 FUZZ_SECONDS ?= 600
 FUZZ_NAMES := $(patsubst tests/host/fuzz/fuzz_%.c,%,$(wildcard tests/host/fuzz/fuzz_*.c))
-FUZZ_SOURCES := $(wildcard lib/raft/src/*.c lib/tables/src/*.c lib/seal/src/*.c lib/link/src/*.c lib/sched/*/*.c) \
+FUZZ_SOURCES := tests/host/agent/host.c $(wildcard lib/agent/*.c lib/raft/src/*.c lib/tables/src/*.c lib/seal/src/*.c lib/link/src/*.c lib/sched/*/*.c) \
   $(wildcard lib/base/*.c) $(NODE_SOURCES) $(addprefix user/servers/logstore/,superblock.c groups.c scan.c) \
   $(addprefix kernel/cluster/,remote/remote_wire.c service/permissions.c) \
   $(addprefix user/lib/images/,erofs.c file.c) user/servers/images/dns/dns_message.c \
   user/servers/disks/gpt.c user/bin/mover/records.c user/bin/mover/data/changes.c user/bin/shoal/backup/backup_file.c \
   $(addprefix tests/host/,lib/base_assert.c node/lab.c node/disk.c)
 FUZZ_CFLAGS = $(HOST_CFLAGS) -ffunction-sections $(UNOPTIMISED) \
-  -Iabi/include $(foreach l,base wire raft tables seal link node sched,-Ilib/$(l)/include) -Iuser/servers/logstore -Ikernel/cluster -Ilib/node \
+  -Iabi/include $(foreach l,agent base wire raft tables seal link node sched,-Ilib/$(l)/include) -Iuser/servers/logstore -Ikernel/cluster -Ilib/node \
   $(IMAGES_INCLUDE) -Iuser/servers/images -Ikernel/include -Itests/host/include -Itests/host/node -I$(GEN) -I$(FUZZ) -isystem $(THIRD)/bearssl/src/inc
 $(addprefix $(FUZZ)/obj/,tests/host/fuzz/fuzz_gpt.o tests/host/fuzz/fuzz_backup.o user/bin/shoal/backup/backup_file.o): \
   FUZZ_CFLAGS += -iquote user/servers/disks -iquote user/bin/shoal/backup -Iuser/lib/control/include -Iuser/lib/cli/include \
