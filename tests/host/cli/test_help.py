@@ -5,7 +5,7 @@ from pathlib import Path
 TOP = Path(__file__).resolve().parents[3]
 TABLE = re.compile(r"struct cli_option ([a-z]+)\w*_options\[\] = \{(.*?)\};", re.S)
 OPTION = re.compile(r"""CLI_(?:FLAG|TEXT|NUMBER|CALL)\((?:"([\w-]+)"|NULL),\s*(?:'(\w)'|0),""")
-WITHOUT_PAGE = {"blast", "task"}  # a tool of the benchmarks, and task-start, which only the job server and srun call
+WITHOUT_PAGE = {"blast", "task", "step"}  # a tool of the benchmarks; task-start and step-agent, which no user calls
 
 
 def pages():

@@ -1,6 +1,6 @@
 /* Gives Linux the socket option TCP_PEER_IS_OWN: a client at 127.0.0.1 is the user's own, and any other is not. */
 #define _GNU_SOURCE
-#include "../../../user/bin/mpi-rank/server/own_user.h"
+#include "../../../user/lib/mpi/include/mpi/own_user.h"
 
 int __real_getsockopt(int socket, int level, int name, void *value, socklen_t *bytes);
 int __wrap_getsockopt(int socket, int level, int name, void *value, socklen_t *bytes);

@@ -1,4 +1,4 @@
-"""pmix-server with the host's PMIx library. The test takes the place of mpi-rank."""
+"""pmix-server with the host's PMIx library. The test takes the place of the agent."""
 import os
 import socket
 import struct
@@ -9,7 +9,8 @@ from pathlib import Path
 
 import pytest
 
-SOURCES = Path(__file__).parents[3] / "user/bin/mpi-rank/server"
+USER = Path(__file__).parents[3] / "user"
+SOURCES = [USER / "bin/mpi-rank/server/main.c", USER / "lib/mpi/channel.c", Path(__file__).with_name("peer_is_own.c")]
 HEADER = struct.Struct("II")
 LISTENING, HANG_S = 1, 60
 RANK = "import ctypes, os; os._exit(ctypes.CDLL('libpmix.so.2').PMIx_Init(None, None, 0) != 0)"
@@ -28,7 +29,7 @@ def answer_until_it_listens(channel: socket.socket) -> int:
 @pytest.fixture
 def port(tmp_path: Path) -> Iterator[int]:
     program = tmp_path / "pmix-server"
-    subprocess.run(["gcc", *SOURCES.glob("*.c"), Path(__file__).with_name("peer_is_own.c"), "-o", program,
+    subprocess.run(["gcc", *SOURCES, "-I", USER / "lib/mpi/include", "-o", program,
                     "-Wl,--wrap=getsockopt,--defsym=accept=accept_for_library,--export-dynamic-symbol=accept"], check=True)
     ours, theirs = socket.socketpair()
     ours.settimeout(HANG_S)

@@ -1,6 +1,6 @@
-/* mpi_world [FAULT | trace | synced | unsynced | all]: describes its world, with the image's Open MPI or MPICH. Rank 2
- * commits the fault. `all` passes messages around a ring, and then does what `synced` does. The library is loaded by
- * name, so that the test needs no MPI on the machine that compiles it. */
+/* mpi_world [FAULT | trace | synced | unsynced | all | alltoall]: describes its world, with the image's Open MPI or
+ * MPICH. Rank 2 commits the fault. `all` passes messages around a ring, and then does what `synced` does. The library
+ * is loaded by name, so that the test needs no MPI on the machine that compiles it. */
 #define _GNU_SOURCE
 #include <dlfcn.h>
 #include <signal.h>
@@ -80,6 +80,25 @@ static void pass_around(int rank, int size, void *world)
     }
 }
 
+/* A block is long enough that the libraries send it directly to its rank, and not by way of others. */
+static void exchange_with_all(int rank, int size, void *world)
+{
+    enum { LONGS = 512 };
+    void *longs = handle("ompi_mpi_long", 0x4c000807);
+    long *sent = calloc((size_t)size * LONGS, sizeof *sent), *received = calloc((size_t)size * LONGS, sizeof *received);
+    int wrong = 0;
+    for (int i = 0; i < size * LONGS; i++)
+        sent[i] = (long)rank * size * LONGS + i;
+    CALL(Alltoall, sent, LONGS, longs, received, LONGS, longs, world);
+    for (int i = 0; i < size * LONGS; i++)
+        if (received[i] != ((long)(i / LONGS) * size + rank) * LONGS + i % LONGS)
+            wrong++;
+    if (wrong)
+        printf("rank %d: %d wrong values\n", rank, wrong);
+    free(sent);
+    free(received);
+}
+
 static void settle(void *file, int syncs, void *world)
 {
     if (syncs)
@@ -136,6 +155,8 @@ int main(int argc, char **argv)
         pass_around(rank, size, world);
         exchange_blocks(rank, size, 1, world);
     }
+    if (argc > 1 && strcmp(argv[1], "alltoall") == 0)
+        exchange_with_all(rank, size, world);
     own[NUMBERS - 1] = rank;
     CALL(Allreduce, own, sums, NUMBERS, handle("ompi_mpi_long", 0x4c000807), handle("ompi_mpi_op_sum", 0x58000003),
          world);

@@ -1,28 +1,26 @@
 /* mpi-rank PROGRAM [ARG...]: one rank of `run --mpi`. It waits for the other ranks, starts the program, serves it PMI-1
  * or PMIx, and ends as the program does. Whoever started the ranks ends all of them when one fails.
  *
- * mpi-rank --on-demand PROGRAM [ARG...] is for `srun`, whose programs need not use MPI. The rank joins the others only
- * when its program begins to use PMI. SIGURG says that another rank has ended, so one that needs it cannot finish. */
+ * mpi-rank --on-demand PROGRAM [ARG...] is for `srun` below LEVEL_STEP_AGENTS, whose programs need not use MPI. The
+ * rank joins the others only when its program begins to use PMI. SIGURG says that another rank has ended, so one that
+ * needs it cannot finish. */
 #define _GNU_SOURCE
 #include "pmi.h"
 #include "pmix.h"
-#include "pmix_node.h"
 
-#include <abi/mounts.h>
 #include <cli/exec.h>
 #include <err.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <mpi/start.h>
 #include <poll.h>
 #include <pthread.h>
-#include <shoal/mounts.h>
 #include <shoal/spawn.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
-#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -42,14 +40,6 @@ static uint32_t number(const char *name)
     return (uint32_t)strtoul(variable(name), NULL, 10);
 }
 
-static void set_number(const char *name, unsigned long long value)
-{
-    char text[24];
-    snprintf(text, sizeof text, "%llu", value);
-    if (setenv(name, text, 1) != 0)
-        err(1, "%s", name);
-}
-
 /* A foreground run names its world; a job's is its attempt. */
 static const char *world_name(void)
 {
@@ -64,15 +54,8 @@ static const char *world_name(void)
 
 static _Noreturn void become_program(const struct world *w, int socket, char **words)
 {
-    struct stat status;
-    if (fstat(socket, &status) != 0)
-        err(126, "PMI");
-    set_number("SHOAL_PMI_INODE", status.st_ino); /* for preload/finalize.c */
-    set_number("PMI_FD", (uint32_t)socket);
-    set_number("PMI_RANK", w->rank);
-    set_number("PMI_SIZE", w->size);
-    const bool is_in_image = enters_image(words) || shoal_root(); /* which a dynamic program needs */
-    if (!pmix_set_variables() || !exec_set_mpi_defaults() || (is_in_image && !exec_preload(EXEC_MPICH_LIBRARY)))
+    const struct mpi_world world = {w->name, w->size, pmix_port()};
+    if (!mpi_set_world_variables(&world, words) || !mpi_set_rank_variables(w->rank, socket, socket))
         err(126, "environment");
     if (w->rank && !getenv("SHOAL_MPI_OWN_INPUT") && close(STDIN_FILENO) == 0) /* as with mpiexec, rank 0 has it */
         (void)open("/dev/null", O_RDONLY);

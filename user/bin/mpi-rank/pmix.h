@@ -12,8 +12,7 @@
 /* Before the program starts. `words` is its command. Returns the socket, which is readable once pmix_serve() has work.
  */
 int pmix_listen(struct pmi *p, char *const *words);
-/* In the program's process. False: no memory. */
-bool pmix_set_variables(void);
+uint16_t pmix_port(void);
 /* A thread's function. All signals must be blocked. */
 void *pmix_serve(void *unused);
 /* After the program has exited. Blocks until the rank's state is final and no other rank needs this one. */

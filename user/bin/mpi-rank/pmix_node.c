@@ -1,11 +1,9 @@
 #include "pmix_node.h"
 
-#include "server/channel.h"
-
-#include <abi/mounts.h>
-#include <cli/exec.h>
 #include <err.h>
 #include <errno.h>
+#include <mpi/channel.h>
+#include <mpi/start.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -13,9 +11,6 @@
 #include <sys/socket.h>
 #include <sys/wait.h>
 #include <unistd.h>
-
-#define SERVER_PROGRAM MOUNT_OUTSIDE "/lib/pmix-server"
-#define OWN_WORDS      6u /* with the final NULL */
 
 static uint32_t programs; /* how many this rank has started */
 
@@ -100,37 +95,6 @@ static char *read_placement(const struct world *w)
     return list;
 }
 
-bool enters_image(char *const *words)
-{
-    return strcmp(words[0], "/bin/image") == 0 && words[1];
-}
-
-/* The server enters the image in the same way as the rank's command. */
-static _Noreturn void become_server(const struct world *w, char *const *words, char *ranks, int channel)
-{
-    char size[12];
-    size_t count = 0;
-    while (words[count])
-        count++;
-    char **command = calloc(count + OWN_WORDS, sizeof *command), **at = command;
-    if (!command || dup2(channel, STDIN_FILENO) != STDIN_FILENO)
-        err(1, "PMIx");
-    if (enters_image(words)) {
-        *at++ = *words++;
-        *at++ = *words++;
-        *at++ = "--entrypoint=";
-        while (*words && strcmp(*words, "--") != 0)
-            *at++ = *words++;
-    }
-    snprintf(size, sizeof size, "%u", w->size);
-    *at++ = SERVER_PROGRAM;
-    *at++ = (char *)w->name;
-    *at++ = size;
-    *at = ranks;
-    exec_command(command);
-    err(1, "%s", command[0]);
-}
-
 static void start_server(const struct world *w, char *const *words, char *ranks)
 {
     int ends[2];
@@ -140,11 +104,10 @@ static void start_server(const struct world *w, char *const *words, char *ranks)
     if (server.process < 0)
         err(1, "cannot start the PMIx server");
     if (server.process == 0)
-        become_server(w, words, ranks, ends[1]);
+        mpi_become_server(&(struct mpi_world){.name = w->name, .size = w->size}, words, ranks, ends[1]);
     close(ends[1]);
     server.channel = ends[0];
-    while (answer_request(w, "the PMIx server did not start. It needs an image with libpmix 4.2 or later; without one, "
-                             "start this program with mpirun") != CHANNEL_LISTENING)
+    while (answer_request(w, PMIX_START_ADVICE) != CHANNEL_LISTENING)
         continue;
     errno = pthread_create(&server.thread, NULL, answer_requests, (void *)w);
     if (errno)

@@ -4,9 +4,6 @@
 
 #include "world.h"
 
-/* Whether a command is `image run ... -- PROGRAM`. */
-bool enters_image(char *const *words);
-
 /* All ranks call it together, with their commands. Returns the server's port on loopback. */
 uint16_t pmix_node_start(const struct world *w, char *const *words);
 /* Valid once the server has closed this rank's connection. */

@@ -5,10 +5,13 @@ $(USER)/mpi-%.so: user/bin/mpi-rank/preload/%.c
 $(eval $(call BUNDLE_FILE,lib/mpi-finalize.so,$(USER)/mpi-finalize.so))
 $(eval $(call BUNDLE_FILE,lib/mpi-alone.so,$(USER)/mpi-alone.so))
 
-PROGRAM_SRCS_mpi-rank := user/bin/mpi-rank/server/channel.c
-$(USER)/pmix/%.o: user/bin/mpi-rank/server/%.c $(wildcard user/bin/mpi-rank/server/*.h)
+PROGRAM_SRCS_mpi-rank := $(MPI_SOURCES)
+PROGRAM_FLAGS_mpi-rank := $(MPI_INCLUDE)
+$(USER)/pmix/main.o: user/bin/mpi-rank/server/main.c user/bin/mpi-rank/server/libpmix.h
+$(USER)/pmix/channel.o: user/lib/mpi/channel.c
+$(USER)/pmix/main.o $(USER)/pmix/channel.o: $(wildcard user/lib/mpi/include/mpi/*.h)
 	@$(MAKE_FOLDER)
-	@$(COMPILE) --target=x86_64-linux-gnu -std=gnu11 -O2 -fPIE $(WARN) -c $< -o $@
+	@$(COMPILE) --target=x86_64-linux-gnu -std=gnu11 -O2 -fPIE $(WARN) $(MPI_INCLUDE) -c $(filter %.c,$^) -o $@
 $(USER)/pmix/pmix-server: $(USER)/pmix/main.o $(USER)/pmix/channel.o
 	@$(CLANG) --target=x86_64-linux-gnu -fuse-ld=lld -pie -s \
 		-Wl,--defsym=accept=accept_for_library,--export-dynamic-symbol=accept $^ -o $@

@@ -63,6 +63,7 @@ static const struct {
     {"seff", seff_run, "seff JOB..."},
     {"sprio", sprio_run, "sprio [OPTION...]"},
     {"task-start", task_start_run, "task-start [OPTION...] -- PROGRAM [ARG...]"},
+    {"step-agent", step_agent_run, "step-agent -- PROGRAM [ARG...]"},
     {"uname", uname_run, "uname [-asnrm]"},
     {"placements", jobs_run, "placements"},
 };
@@ -73,6 +74,13 @@ struct cli_parser parsed;
 const char *command_name(void)
 {
     return commands[current].name;
+}
+
+void command_act_as(const char *name)
+{
+    for (size_t i = 0; i < sizeof commands / sizeof commands[0]; i++)
+        if (strcmp(commands[i].name, name) == 0)
+            current = i;
 }
 
 int message_fd = STDERR_FILENO;

@@ -29,6 +29,8 @@ int usage(void);
 int usage_of(const char *format, ...) __attribute__((format(printf, 1, 2)));
 /* The name this command was called by. */
 const char *command_name(void);
+/* From now on, messages begin with the name of that command, for which this one works. */
+void command_act_as(const char *name);
 
 /* Words for an error; for a cluster call that came too early, what the cluster waits for. */
 const char *words_for(err_t err);
@@ -105,6 +107,7 @@ int tell_end(const char *where, const char *name, err_t err, const struct spawn_
 struct launch {
     struct spawn spawn;
     uint64_t task;
+    bool stands_in; /* for a remote program in job control; the first part sets it */
     char path[1024], directory[1024];
 };
 err_t launch_prepare(struct launch *l, handle_t service, char **words, handle_t lock);
@@ -114,7 +117,7 @@ err_t launch_run(struct launch *l, struct spawned *spawned);
 int run_while_key_exists(const char *key, char **words);
 
 /* jobs/ */
-command_run job_run, task_start_run;
+command_run job_run, task_start_run, step_agent_run;
 int kill_jobs(char **words);
 /* Waits until the node runs no task of any job. Returns an exit status. */
 int await_idle_node(uint32_t node);

@@ -63,6 +63,7 @@ static void fill_spawn(struct launch *l, handle_t service, char **words)
 {
     struct spawn *s = &l->spawn;
     l->task = start_options.task;
+    l->stands_in = true;
     *s = (struct spawn){.service = service,
                         .path = l->path,
                         .arguments = copy_words(words),
@@ -161,7 +162,7 @@ err_t launch_run(struct launch *l, struct spawned *spawned)
     err_t err = spawn_or_join(&l->spawn, l->task, spawned);
     if (err == E_BAD_IMAGE)
         err = spawn_script(&l->spawn, l->task, spawned);
-    if (!err)
+    if (!err && l->stands_in)
         shoal_spawn_forward(spawned);
     free_words(l);
     return err;

@@ -1,13 +1,13 @@
 /* pmix-server WORLD SIZE RANK,...: a Linux program that runs the server of its image's PMIx library for one node's
- * ranks. mpi-rank starts it with all signals blocked, and carries its data to the other nodes (channel.h). */
+ * ranks. Their agent starts it with all signals blocked, and carries its data to the other nodes (<mpi/channel.h>). */
 #define _GNU_SOURCE
-#include "channel.h"
 #include "libpmix.h"
-#include "own_user.h"
 
 #include <assert.h>
 #include <dlfcn.h>
 #include <err.h>
+#include <mpi/channel.h>
+#include <mpi/own_user.h>
 #include <poll.h>
 #include <pthread.h>
 #include <stdio.h>
@@ -62,7 +62,7 @@ static void add(struct info_list *list, const char *key, const void *value, uint
     check(pmix.Info_load(&list->items[list->count++], key, value, type), key);
 }
 
-/* ---- requests to mpi-rank; the caller frees the answers ---- */
+/* ---- requests to the agent; the caller frees the answers ---- */
 
 static char *ask(struct channel_header *header, const void *data)
 {
@@ -107,7 +107,7 @@ int accept_for_library(int listener, struct sockaddr *address, socklen_t *bytes)
     return ends[0];
 }
 
-/* Since this blocks, the library closes the rank's connection only when mpi-rank knows. */
+/* Since this blocks, the library closes the rank's connection only when the agent knows. */
 static int on_finalized(const struct pmix_proc *proc, void *object, pmix_done *done, void *context)
 {
     char rank[12];

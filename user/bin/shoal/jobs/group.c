@@ -40,6 +40,7 @@ static struct {
     _Atomic uint32_t running;
     uint32_t started;
     FILE *next_files[2];
+    group_taker *taker;
     _Atomic int output_error;
 } group;
 
@@ -58,10 +59,33 @@ static void note_file_error(const struct stream *stream)
     fail("cannot write the output of task %u: %s", stream->member->serial - 1, strerror(errno));
 }
 
+static void keep_partial(struct stream *stream, const char *bytes, size_t count)
+{
+    stream->partial = resize(stream->partial, stream->used + count + 1);
+    memcpy(stream->partial + stream->used, bytes, count);
+    stream->used += count;
+}
+
+static void hand_over(struct stream *stream, const char *bytes, size_t count)
+{
+    const struct member *member = stream->member;
+    if (stream->used) {
+        keep_partial(stream, bytes, count);
+        bytes = stream->partial;
+        count = stream->used;
+    }
+    group.taker(member->serial - 1, (int)(stream - member->streams) + 1, bytes, count);
+    stream->used = 0;
+}
+
 /* Writes the stream's partial line, followed by `bytes`. */
 static err_t pass_on(struct stream *stream, const char *bytes, size_t count)
 {
     const struct member *member = stream->member;
+    if (group.taker && !stream->own.out) {
+        hand_over(stream, bytes, count);
+        return E_OK;
+    }
     struct lines *lines = stream->own.out ? &stream->own : &group.lines[stream - member->streams];
     lines_write(lines, member->serial, member->label, stream->partial, stream->used);
     lines_write(lines, member->serial, member->label, bytes, count);
@@ -84,11 +108,8 @@ static err_t on_write(uint64_t badge, const char *bytes, uint32_t count)
     err_t err = E_OK;
     if (complete)
         err = pass_on(stream, bytes, complete);
-    if (complete < count) {
-        stream->partial = resize(stream->partial, stream->used + count - complete);
-        memcpy(stream->partial + stream->used, bytes + complete, count - complete);
-        stream->used += count - complete;
-    }
+    if (complete < count)
+        keep_partial(stream, bytes + complete, count - complete);
     return err;
 }
 
@@ -136,6 +157,11 @@ void group_redirect(int fd, FILE *file)
     group.next_files[fd - 1] = file;
 }
 
+void group_divert(group_taker *taker)
+{
+    group.taker = taker;
+}
+
 void group_prepare(struct group_launch *l, const char *label, char **words)
 {
     if (!group.endpoint)
@@ -152,7 +178,6 @@ void group_prepare(struct group_launch *l, const char *label, char **words)
     }
     start_options.output = l->streams[0];
     start_options.errors = l->streams[1];
-    allocation_enter(l->node);
     l->err = launch_prepare(&l->launch, l->service, words, HANDLE_NONE);
 }
 
@@ -181,6 +206,7 @@ err_t group_start(uint32_t node, const char *label, char **words)
     else
         TRY(os_spawn_service(soon(), &l.service));
     l.position = group.started++;
+    allocation_enter(node);
     group_prepare(&l, label, words);
     err_t err = group_launch(&l, &unused);
     os_handle_close(l.service);
@@ -192,15 +218,19 @@ uint32_t group_running(void)
     return group.running;
 }
 
-static struct member *next_closed(void)
+void *group_next_closed(void)
 {
-    os_mutex_lock(&group.lock);
-    while (!group.closed)
-        os_cond_wait(&group.changed, &group.lock, DEADLINE_NEVER);
-    struct member *member = group.closed;
-    group.closed = member->next_closed;
-    os_mutex_unlock(&group.lock);
-    return member;
+    for (;;) {
+        os_mutex_lock(&group.lock);
+        while (!group.closed)
+            os_cond_wait(&group.changed, &group.lock, DEADLINE_NEVER);
+        struct member *member = group.closed;
+        group.closed = member->next_closed;
+        os_mutex_unlock(&group.lock);
+        if (member->process.control)
+            return member;
+        free(member); /* it failed to start */
+    }
 }
 
 bool group_has_closed(void)
@@ -224,11 +254,9 @@ void group_measure(struct spawned *process, struct group_end *out)
     }
 }
 
-bool group_await(struct group_end *out, bool measures)
+bool group_await(void *closed, struct group_end *out, bool measures)
 {
-    struct member *member;
-    for (member = next_closed(); !member->process.control; member = next_closed()) /* it failed to start */
-        free(member);
+    struct member *member = closed;
     *out = (struct group_end){.position = member->serial - 1, .node = member->node};
     if (measures)
         group_measure(&member->process, out);
@@ -245,7 +273,7 @@ bool group_await(struct group_end *out, bool measures)
 int group_reap(const char *program, uint32_t *node_out)
 {
     struct group_end ended;
-    const bool has_output = group_await(&ended, false);
+    const bool has_output = group_await(group_next_closed(), &ended, false);
     *node_out = ended.node;
     return has_output ? tell_end(node_text(ended.node), program, ended.err, &ended.end) : 1;
 }

@@ -158,6 +158,9 @@ void group_prepare(struct group_launch *l, const char *label, char **words);
 err_t group_launch(struct group_launch *l, handle_t *control_out);
 /* Sends descriptor 1 or 2 of the next program to a file of its own, which the group closes. */
 void group_redirect(int fd, FILE *file);
+/* From now on, whole lines that have no file of their own go to a function, without a label. It may block. */
+typedef void group_taker(uint32_t position, int fd, const char *bytes, size_t count);
+void group_divert(group_taker *taker);
 uint32_t group_running(void);
 /* Whether one has closed its streams and is still to be awaited. */
 bool group_has_closed(void);
@@ -170,8 +173,10 @@ struct group_end {
 };
 /* Waits for a single program, and sets all but the position and the node. */
 void group_measure(struct spawned *process, struct group_end *out);
-/* Waits for one to end. False, with errno: some output could not be written. */
-bool group_await(struct group_end *out, bool measures);
+/* Waits until one has closed its streams. Several threads may call this and the next. */
+void *group_next_closed(void);
+/* Waits for that one to end. False, with errno: some output could not be written. */
+bool group_await(void *closed, struct group_end *out, bool measures);
 /* Waits for one to end, and returns its exit status. */
 int group_reap(const char *program, uint32_t *node_out);
 /* "node 2"; empty for node 0, which is a machine outside any cluster. Valid until the next call. */

@@ -11,7 +11,7 @@
 #include <shoal/mounts.h>
 #include <unistd.h>
 
-#include "jobs.h"
+#include "../steps/steps.h"
 
 #define BALANCE_MS       1000u
 #define PROCESS_BYTES    (256u << 10) /* assumed for a program without --mem */
@@ -388,43 +388,38 @@ static int run_several(struct placement *p, bool label, char **words)
     return reap_all(words[0], p->status);
 }
 
-/* ---- MPI: the ranks wait for each other before their programs start, and end with this process ---- */
+/* ---- MPI: all ranks have a place before any starts, and they end with this process ---- */
 
-static int start_ranks(struct placement *p, bool label, char **words)
+/* `nodes_out` is by position. Returns an exit status. */
+static int place_ranks(struct placement *p, struct agent_layout *layout, uint32_t nodes_out[CLUSTER_NODES_MAX])
 {
     for (uint32_t rank = 0; rank < p->spec.count; rank++) {
-        uint32_t node = choose(p);
+        uint32_t node = choose(p), position = 0;
         if (!node && rank)
             return fail("MPI needs all %u ranks at once, and only %u fit; none was started", p->spec.count, rank),
                    STATUS_NO_NODE;
         if (!node)
             return tell_no_node(p);
-        set_number("SHOAL_RANK", rank);
-        set_number("SHOAL_NODE", node);
-        err_t err = group_start(node, label ? getenv("SHOAL_RANK") : "", words);
-        if (err)
-            return tell_start(node_text(node), words[0], err);
         sched_reserve(&p->nodes[node - 1], &p->spec);
         p->demand.own[node - 1]++;
+        if (p->alone)
+            node = 0;
+        while (position < layout->positions && nodes_out[position] != node)
+            position++;
+        nodes_out[position] = node;
+        agent_layout_add(layout, position, 1);
     }
     return 0;
 }
 
 static int run_mpi(struct placement *p, bool label, char **words)
 {
-    char world[40];
-    if (!p->quorum)
-        return fail("MPI ranks meet through the cluster's keys, which need a quorum; see `status`"), STATUS_NO_NODE;
-    snprintf(world, sizeof world, "run-%llx-%llx", (unsigned long long)os_startup()->process_id,
-             (unsigned long long)os_clock(CLOCK_ID_REALTIME_NS));
-    setenv("SHOAL_MPI_WORLD", world, 1);
-    start_options.contained = true;
-    int status = start_ranks(p, label, words);
-    for (uint32_t node; !status && group_running();) {
-        status = group_reap(words[0], &node);
-        if (status && group_running())
-            fail("a rank on node %u failed with status %d; the other ranks are ended", node, status);
-    }
+    uint32_t nodes[CLUSTER_NODES_MAX];
+    struct agent_layout layout = {0};
+    int status = place_ranks(p, &layout, nodes);
+    if (!status)
+        status = mpi_run(&layout, nodes, label, words[0]);
+    agent_layout_free(&layout);
     return status;
 }
 

@@ -10,7 +10,7 @@
 #include "files/file.h"
 
 #define ROUND_TIME       (SECOND / 2)
-#define BUFFERS_SHARE    8u          /* of the server's memory */
+#define BUFFERS_SHARE    8u         /* of the server's memory */
 #define BYTES_FOR_A_TASK (1u << 20) /* the same */
 #define TASKS_MIN        4u
 #define TASKS_MAX        256u

@@ -5,14 +5,12 @@
 #include <abi/roles.h>
 #include <errno.h>
 #include <images/start.h>
-#include <pthread.h>
 #include <shoal/mounts.h>
 #include <unistd.h>
 
 #include "slurm/submit/submit.h"
 
 #define STATUS_BAD_OPTION 255
-#define STACK_BYTES       65536u
 #define HOLDER_VARIABLE   "SHOAL_STEP_HOLDS" /* the job in which an enclosing step holds CPUs */
 #define NO_HOOKS          "call it from a script around the program"
 
@@ -73,17 +71,6 @@ _Noreturn void srun_refuse(const char *cause)
     slurm_die("Unable to create step for job %s: %s", getenv("SLURM_JOB_ID"), cause);
 }
 
-pthread_t srun_start_thread(void *(*function)(void *))
-{
-    pthread_attr_t attributes;
-    pthread_t thread;
-    pthread_attr_init(&attributes);
-    pthread_attr_setstacksize(&attributes, STACK_BYTES);
-    if (pthread_create(&thread, &attributes, function, NULL) != 0)
-        slurm_die("out of memory");
-    return thread;
-}
-
 static void choose_mpi(void)
 {
     const char *kind = srun.mpi ? srun.mpi : getenv("SLURM_MPI_TYPE");
@@ -124,7 +111,8 @@ static char **parse(char **words)
     if (!program[0] && (!srun.only_tests || srun.has_programs))
         slurm_die("No command given to execute.");
     step.wait_s = srun.wait ? number_of("--wait", srun.wait, 0, UINT32_MAX) : 0;
-    const uint32_t tasks = srun.has_programs ? programs_read(program[0]) : 0;
+    step.details.programs = srun.has_programs ? programs_read(program[0]) : NULL;
+    const uint32_t tasks = srun.has_programs ? programs_parse(program[0], step.details.programs) : 0;
     if (tasks && !request.tasks && !request.tasks_per_node && !getenv("SLURM_NTASKS"))
         request.tasks = text_of("%u", tasks);
     layout_read_distribution();
@@ -146,8 +134,8 @@ static void join_job(const char *word)
     if (cluster_user(job.summary.classes) != slurm_own_user())
         slurm_die("Unable to create step for job %s: Access/permission denied", word);
     image_hash own, its;
-    step.joins_layer = image_current(own) && image_spec_hash(&stored.spec, its) && strcmp(own, its) == 0 &&
-                       !sched_item_next(&stored.spec, SCHED_CALLER, NULL);
+    step.details.joins_layer = image_current(own) && image_spec_hash(&stored.spec, its) && strcmp(own, its) == 0 &&
+                               !sched_item_next(&stored.spec, SCHED_CALLER, NULL);
     step.job_cpus = (stored.spec.millicores + 999) / 1000;
     step.is_unlisted = !sched_spec_note(&stored.spec, SCHED_NOTE_SLURM) || stored.spec.movable;
     unsetenv(WANTS_SCRATCH_VARIABLE);
@@ -199,6 +187,16 @@ static void end_step(void)
     entry_end(status);
 }
 
+static void describe_step(void)
+{
+    step.details.is_of_srun = true;
+    step.details.appends = request_appends();
+    if (step.serves_pmi && step.tasks > 1)
+        step.details.world = steps_world_name("step");
+    if (srun.labels)
+        step.details.label_width = (uint32_t)snprintf(NULL, 0, "%u", step.tasks - 1);
+}
+
 int srun_run(int argc, char **argv)
 {
     char **program = parse(argv + 1);
@@ -215,7 +213,7 @@ int srun_run(int argc, char **argv)
         request_allocate(program[0], name);
         request.nodes = request.node_list = NULL; /* it uses all of its allocation */
     }
-    step.has_scratch = (request.tmp || getenv(WANTS_SCRATCH_VARIABLE)) && !shoal_root();
+    step.details.has_scratch = (request.tmp || getenv(WANTS_SCRATCH_VARIABLE)) && !shoal_root();
     layout_choose_shape();
     if (srun.has_programs)
         programs_check();
@@ -229,8 +227,9 @@ int srun_run(int argc, char **argv)
                 !getenv("SLURM_STEP_ID") && srun_number_in("SLURM_TASK_PID") == (uint32_t)getpid());
     atexit(end_step);
     if (slurm_is_verbose)
-        fail("launching StepId=%s.%u on %s, %u tasks", getenv("SLURM_JOB_ID"), step.id,
+        fail("launching StepId=%s.%u on %s, %u tasks", getenv("SLURM_JOB_ID"), step.details.id,
              slurm_node_list(step.nodes, step.node_count), step.tasks);
+    describe_step();
     files_open();
     status = tasks_run(program);
     if (causes_tell(status) && is_whole_job && !status) /* otherwise the kill may have been in another step */

@@ -1,9 +1,8 @@
 /* The parts of srun. It runs one step. */
 #pragma once
 
-#include <pthread.h>
-
 #include "slurm/steps.h"
+#include "steps/steps.h"
 
 struct srun_options {
     const char *mpi, *job, *relative, *distribution, *wait;
@@ -14,25 +13,26 @@ struct srun_options {
 extern struct srun_options srun;
 
 struct srun_step {
-    uint32_t id, tasks;
-    uint32_t *nodes, *node_tasks, node_count;
-    struct step_place {
-        uint32_t position, local;   /* of the node in the step, and of the task on the node */
-    } * places;                     /* by rank */
+    uint32_t tasks;
+    uint32_t *nodes, *node_tasks, node_count; /* by position */
+    struct agent_layout layout;
+    struct step_details details;    /* an agent has only these and `tasks` */
     uint32_t limit_minutes, wait_s; /* 0: none */
     uint32_t job_cpus;              /* on each node; 0: the variables say */
     bool serves_pmi, holds_cpus;
-    bool joins_layer; /* srun runs outside the job, in the same image */
-    bool has_scratch; /* each task uses the scratch directory and the name space of its own node */
     bool is_unlisted; /* its job is not one of Slurm's commands */
 };
 extern struct srun_step step;
+
+struct task_place {
+    uint32_t rank, local; /* in the step, and on the node */
+    uint32_t position, node;
+};
 
 /* ---- srun.c ---- */
 
 uint32_t srun_number_in(const char *name); /* 0: it is not set */
 _Noreturn void srun_refuse(const char *cause);
-pthread_t srun_start_thread(void *(*function)(void *));
 
 /* ---- srun_layout.c ---- */
 
@@ -69,19 +69,23 @@ uint64_t queue_show_life(handle_t own);
 
 #define FILE_WORDS_MAX 6u
 
+/* Opens those that all tasks share, and decides who reads the standard input. */
 void files_open(void);
+bool files_differ_by_task(void);
+/* Creates or empties the other files, for the tasks of one node. */
+void files_empty(uint32_t position, uint32_t node, const agent_ranks *ranks);
 /* Appends the options of task-start for a task's own files. With --label, it opens those for output instead. */
-char **files_add_options(char **at, uint32_t rank);
+char **files_add_options(char **at, const struct task_place *place);
 
-/* ---- srun_input.c ---- */
+/* ---- srun_command.c ---- */
 
-/* Prepares a copy of the standard input for each task. False: there is one task, or it is a device such as a terminal.
- */
-bool input_share(void);
-/* The task's copy, which the caller closes. HANDLE_NONE: it gets srun's own. */
-handle_t input_of_task(uint32_t rank);
-/* Call it once all tasks have started. */
-void input_begin(void);
+/* For an agent: takes over what srun has decided. */
+void srun_adopt(const struct step_details *details, uint32_t tasks);
+/* These two set this process's variables. The first may also set start_options.names. */
+void task_set_node_variables(uint32_t position, const struct agent_site *site, const agent_ranks *ranks);
+void task_set_variables(const struct task_place *place);
+/* `head` ends with the path of task-start. The caller frees the vector. */
+char **task_words(const struct task_place *place, char *const *head, char **program);
 
 /* ---- srun_interrupts.c ---- */
 
@@ -90,8 +94,9 @@ void interrupts_watch(void);
 
 /* ---- srun_programs.c: --multi-prog ---- */
 
-/* Returns how many tasks the file names by number. */
-uint32_t programs_read(const char *path);
+const char *programs_read(const char *path);
+/* Returns how many tasks the text names by number. `path` is for messages. */
+uint32_t programs_parse(const char *path, const char *text);
 void programs_check(void);
 /* The vector is valid until the next call, and its words are a brief_text(). */
 char **programs_words(uint32_t rank, char **arguments);
@@ -102,6 +107,19 @@ char **programs_words(uint32_t rank, char **arguments);
 int tasks_run(char **program);
 /* False: some task could not be reached. */
 bool tasks_signal(int number, enum step_signal_scope scope);
+
+/* The rest is for released.c too. */
+typedef bool tasks_signaller(int number, uint32_t position); /* which may be AGENT_ALL */
+/* The tasks have started. From now on they get srun's signals, and those of the step. */
+void tasks_watch(tasks_signaller *signaller);
+/* Sets start_options.command for a task that srun starts itself. */
+void tasks_choose_root(uint32_t node, char **words);
+/* Prints why a task has failed, and returns its status. */
+int tasks_tell_end(const struct group_end *task);
+
+/* ---- released.c ---- */
+
+int released_run(char **program);
 
 /* ---- srun_causes.c ---- */
 

@@ -13,7 +13,6 @@
 
 #define TICK_MS              200u
 #define TICK_MAX_MS          5000u /* a longer one was a suspension, which uses up no limit */
-#define REMINDER_MS          1000u /* a task that was still starting has missed the SIGURG for an ended one */
 #define REAP_MS              1000u
 #define SIGNAL_OUT_OF_MEMORY 125 /* as Slurm reports it */
 
@@ -64,7 +63,7 @@ static err_t try_to_begin(bool reaps)
     if (!err)
         err = step_table_header(&table, &header);
     if (!err) {
-        step.id = slot.record.id = header.epoch ? header.next_id : first_id();
+        step.details.id = slot.record.id = header.epoch ? header.next_id : first_id();
         if (layout_choose_nodes(held, own, &slot.record))
             err = step_table_begin(&table, &slot, own);
         else
@@ -119,7 +118,7 @@ void entry_begin(const char *name, bool is_script)
     slot = (struct step_slot){.record = {.tasks = step.tasks, .limit_minutes = step.limit_minutes},
                               .is_script = is_script};
     strlcpy(slot.record.name, name, sizeof slot.record.name);
-    step.id = srun_number_in("SLURM_STEP_ID") + (getenv("SLURM_STEP_ID") != NULL);
+    step.details.id = srun_number_in("SLURM_STEP_ID") + (getenv("SLURM_STEP_ID") != NULL);
     err_t err = open_table();
     if (!err) {
         err = try_to_begin(false);
@@ -200,9 +199,9 @@ static bool count_down(uint64_t *left_ms, uint64_t ms)
 static void *timers_thread(void *unused)
 {
     uint64_t limit_ms = step.limit_minutes * 60000ull, kill_ms = limit_ms ? limit_ms + KILL_WAIT_S * 1000ull : 0;
-    uint64_t wait_ms = step.wait_s * 1000ull, reminder_ms = REMINDER_MS, interval_ms = REMINDER_MS;
+    uint64_t wait_ms = step.wait_s * 1000ull;
     os_mutex_lock(&lock);
-    while (!limit_ms && !(has_ended_task && (wait_ms || step.serves_pmi)))
+    while (!limit_ms && !has_ended_task)
         (void)os_cond_wait(&task_ended, &lock, DEADLINE_NEVER);
     os_mutex_unlock(&lock);
     for (uint64_t before_ms = os_deadline_ms(0) / 1000000;;) {
@@ -215,10 +214,6 @@ static void *timers_thread(void *unused)
             stop(STEP_TIMED_OUT, SIGTERM);
         if (count_down(&kill_ms, ms))
             stop(STEP_TIMED_OUT, SIGKILL);
-        if (has_ended_task && step.serves_pmi && count_down(&reminder_ms, ms)) {
-            reminder_ms = interval_ms *= 2;
-            (void)tasks_signal(SIGURG, STEP_ALL_TASKS);
-        }
         if (has_ended_task && count_down(&wait_ms, ms)) {
             dprintf(message_fd, "srun: First task exited %us ago\n", step.wait_s);
             stop(STEP_CANCELLED, SIGKILL);
@@ -232,12 +227,13 @@ void entry_watch(void)
 {
     const char *node = control_node_name_text(control(), step.nodes[0]);
     ASSERT(!notice_start && step.node_count);
-    notice_start = text_of("slurmstepd-%s: error: *** STEP %s.%u ON %s", node, getenv("SLURM_JOB_ID"), step.id, node);
+    notice_start =
+        text_of("slurmstepd-%s: error: *** STEP %s.%u ON %s", node, getenv("SLURM_JOB_ID"), step.details.id, node);
     interrupts_watch();
     if (table.slots)
-        srun_start_thread(signals_thread);
-    if (step.limit_minutes || step.tasks > 1)
-        srun_start_thread(timers_thread);
+        steps_start_thread(signals_thread, NULL);
+    if (step.limit_minutes || (step.wait_s && step.tasks > 1))
+        steps_start_thread(timers_thread, NULL);
 }
 
 /* ---- ending ---- */

@@ -87,26 +87,26 @@ void layout_read_distribution(void)
         read_hosts(is_arbitrary);
 }
 
-static void place(uint32_t rank, uint32_t position)
+static void place(uint32_t position, uint32_t count)
 {
-    ASSERT(rank < step.tasks && position < step.node_count);
-    step.places[rank] = (struct step_place){position, step.node_tasks[position]++};
+    ASSERT(step.layout.ranks + count <= step.tasks && position < step.node_count);
+    agent_layout_add(&step.layout, position, count);
+    step.node_tasks[position] += count;
 }
 
 static void distribute(void)
 {
-    uint32_t rank = 0;
     const size_t bytes = step.node_count * sizeof(uint32_t);
     step.nodes = memset(resize(NULL, bytes), 0, bytes);
     step.node_tasks = memset(resize(NULL, bytes), 0, bytes);
-    step.places = resize(NULL, step.tasks * sizeof *step.places);
-    for (; rank < host_count; rank++)
-        place(rank, position_in(usable.nodes, usable.count, hosts[rank]));
-    for (uint32_t position = 0; rank < step.tasks; position = (position + 1) % step.node_count) {
+    for (uint32_t rank = 0; rank < host_count; rank++)
+        place(position_in(usable.nodes, usable.count, hosts[rank]), 1);
+    for (uint32_t position = 0; step.layout.ranks < step.tasks; position = (position + 1) % step.node_count) {
         const uint32_t left = tasks_on_node(step.tasks, step.node_count, position) - step.node_tasks[position];
-        for (uint32_t count = plane && plane < left ? plane : left; count; count--)
-            place(rank++, position);
+        if (left)
+            place(position, plane && plane < left ? plane : left);
     }
+    ASSERT(step.layout.positions == step.node_count);
 }
 
 /* ---- the shape ---- */
@@ -207,7 +207,7 @@ bool layout_choose_nodes(const uint32_t *held, uint16_t *own_out, struct step_re
     const struct sched_step wanted = {.nodes = nodes,
                                       .node_count = usable.count,
                                       .fixed = usable.fixed,
-                                      .id = step.id,
+                                      .id = step.details.id,
                                       .parts = step.node_count,
                                       .cpus = cpus};
     const bool fits = sched_place_step(&wanted, parts);

@@ -53,7 +53,7 @@ static size_t expand(const char *at, uint32_t rank, uint32_t offset, FILE *out)
 }
 
 /* A backslash at a line's end continues it. */
-static char *read_text(const char *path)
+const char *programs_read(const char *path)
 {
     size_t bytes;
     const char *saved = slurm_read_file(fopen(path, "r"), path, &bytes);
@@ -69,10 +69,10 @@ static char *read_text(const char *path)
     return text + saved_utf8_mark(text, strlen(text));
 }
 
-uint32_t programs_read(const char *path)
+uint32_t programs_parse(const char *path, const char *text)
 {
     unsigned long first, last, tasks = 0;
-    for (char **line = split_list(read_text(path), "\r\n"); *line; line++) {
+    for (char **line = split_list(text, "\r\n"); *line; line++) {
         char *command = *line + strspn(*line, BLANKS);
         const char *ranks = strsep(&command, BLANKS), *rest = ranks;
         if (!ranks[0] || ranks[0] == '#')

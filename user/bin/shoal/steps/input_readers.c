@@ -1,44 +1,34 @@
-/* Gives each task of a step its own copy of srun's standard input.
- *
- *   - Nothing is read before a task asks for it, so a `while read` loop around srun keeps its lines.
- *   - Task 0 has a regular file itself. The others read it through srun, each at its own offset.
- *   - A stream passes through a ring, so the fastest task is at most RING_BYTES ahead of the slowest.
- *   - In most MPI programs only one rank reads. So tasks that have read nothing when the ring has been full for
- *     PATIENCE_MS are left behind, and get an error if they read later. */
-#include "srun.h"
+/* The copies of the standard input that the ranks of one node read. The rules are in input.h. */
+#include "input.h"
 
 #include <abi/file.h>
 #include <base/assert.h>
-#include <errno.h>
 #include <jobs/sink.h>
 #include <os/serve.h>
 #include <os/sync.h>
 #include <os/watch.h>
-#include <poll.h>
 #include <sys/param.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
-#define RING_BYTES  (1u << 20)
-#define BLOCK_BYTES 65536u
-#define PATIENCE_MS 10000u
-#define DETACHED    UINT64_MAX /* as a position: the task has closed its input, or was left behind */
+#define DETACHED AGENT_NO_READER /* as a position: the rank has closed its input, or was left behind */
 
 struct reading {
     struct reading *next;
     handle_t reply;
-    uint32_t rank, count;
+    uint32_t index, count;
     bool is_lent;
 };
 
 static struct {
     struct os_mutex lock;
-    struct os_cond changed;
     handle_t endpoint, arrival;
     struct reader {
         uint64_t position;
         struct watch_source watchers;
-    } * readers; /* by rank; a badge is the rank plus 1 */
+    } * readers; /* by index; a badge is the index plus 1 */
+    const agent_ranks *ranks;
+    void (*note)(struct agent_demand demand);
+    uint64_t patient_until;
     struct reading *waiting;
     char *ring;
     uint64_t end;    /* how much of the stream has been read */
@@ -54,11 +44,12 @@ static bool is_ready(const struct reader *reader)
     return input.is_file || input.has_ended || reader->position != input.end;
 }
 
-static err_t peek(uint32_t rank, const char **bytes_out, uint32_t *count)
+static err_t peek(uint32_t index, const char **bytes_out, uint32_t *count)
 {
-    const uint64_t position = input.readers[rank].position;
+    const uint64_t position = input.readers[index].position;
     if (position == DETACHED) {
-        dprintf(STDERR_FILENO, "srun: error: task %u began to read the standard input too late; use a file\n", rank);
+        dprintf(STDERR_FILENO, "srun: error: task %u began to read the standard input too late; use a file\n",
+                input.ranks->at[index]);
         return E_IO;
     }
     if (input.is_file) {
@@ -67,9 +58,10 @@ static err_t peek(uint32_t rank, const char **bytes_out, uint32_t *count)
         *count = (uint32_t)MAX(got, 0);
         return got < 0 ? E_IO : E_OK;
     }
-    ASSERT(position <= input.end && input.end - position <= RING_BYTES);
-    const uint64_t unread = MIN(input.end - position, RING_BYTES - position % RING_BYTES);
-    *bytes_out = input.ring + position % RING_BYTES;
+    ASSERT(position <= input.end && input.end - position <= INPUT_RING_BYTES);
+    const uint64_t unread = MIN(input.end - position, INPUT_RING_BYTES - position % INPUT_RING_BYTES);
+    if (unread)
+        *bytes_out = input.ring + position % INPUT_RING_BYTES;
     *count = (uint32_t)MIN(*count, unread);
     return unread ? E_OK : input.error;
 }
@@ -79,7 +71,7 @@ static void answer(const struct reading *r)
 {
     const char *bytes = "";
     uint32_t count = r->count;
-    err_t err = peek(r->rank, &bytes, &count);
+    err_t err = peek(r->index, &bytes, &count);
     if (err)
         count = 0;
     if (count && r->is_lent)
@@ -87,7 +79,7 @@ static void answer(const struct reading *r)
     const err_t of_reply = r->is_lent ? file_read_bulk_reply(r->reply, err, &(struct file_read_bulk_out){count})
                                       : file_read_reply(r->reply, err, &(struct file_read_out){bytes, count});
     if (!err && !of_reply)
-        input.readers[r->rank].position += count;
+        input.readers[r->index].position += count;
 }
 
 static void answer_waiting(void)
@@ -99,7 +91,7 @@ static void answer_waiting(void)
             break;
         if (!reply_wanted(r->reply)) {
             os_handle_close(r->reply);
-        } else if (is_ready(&input.readers[r->rank])) {
+        } else if (is_ready(&input.readers[r->index])) {
             answer(r);
         } else {
             input.wanted = MAX(input.wanted, r->count);
@@ -112,11 +104,15 @@ static void answer_waiting(void)
     os_signal(input.arrival, 1);
 }
 
-/* ---- the tasks' requests ---- */
+/* ---- the ranks' requests ---- */
 
 static void unlock_changed(void)
 {
-    os_cond_signal(&input.changed);
+    struct agent_demand demand = {.at = input.end, .bytes = input.wanted, .slowest = DETACHED};
+    for (size_t i = 0; !input.is_file && i < input.ranks->count; i++)
+        demand.slowest = MIN(demand.slowest, input.readers[i].position);
+    if (!input.is_file)
+        input.note(demand);
     os_mutex_unlock(&input.lock);
 }
 
@@ -124,14 +120,14 @@ static err_t begin_reading(struct request *r, uint32_t count, bool is_lent)
 {
     os_mutex_lock(&input.lock);
     const struct reading reading = {input.waiting, request_keep(r), (uint32_t)r->badge - 1, count, is_lent};
-    if (!count || is_ready(&input.readers[reading.rank])) {
+    if (!count || is_ready(&input.readers[reading.index])) {
         answer(&reading);
     } else {
         input.waiting = memcpy(resize(NULL, sizeof reading), &reading, sizeof reading);
         input.wanted = MAX(input.wanted, count);
     }
     unlock_changed();
-    watch_changed(&input.readers[reading.rank].watchers, 0);
+    watch_changed(&input.readers[reading.index].watchers, 0);
     return REPLY_LATER;
 }
 
@@ -142,7 +138,7 @@ static err_t handle_read(struct request *r, const struct file_read_in *in, struc
 
 static err_t handle_read_bulk(struct request *r, const struct file_read_bulk_in *in, struct file_read_bulk_out *out)
 {
-    return begin_reading(r, (uint32_t)MIN(r->in.lent_length, BLOCK_BYTES), true);
+    return begin_reading(r, (uint32_t)MIN(r->in.lent_length, INPUT_BLOCK_BYTES), true);
 }
 
 /* To find out, it has one more byte read. */
@@ -172,8 +168,8 @@ static err_t handle_watch(struct request *r, const struct file_watch_in *in, str
 
 static void on_arrival(struct server *server, uint64_t bits)
 {
-    for (uint32_t rank = 0; rank < step.tasks; rank++)
-        watch_changed(&input.readers[rank].watchers, POLL_READABLE);
+    for (uint32_t index = 0; index < input.ranks->count; index++)
+        watch_changed(&input.readers[index].watchers, POLL_READABLE);
 }
 
 static void on_closed(struct server *server, uint64_t badge)
@@ -207,88 +203,76 @@ static void *serve_thread(void *unused)
     slurm_die("cannot pass on the standard input: %s", os_error_text(err));
 }
 
-/* ---- reading a stream ---- */
+/* ---- a stream ---- */
 
-static uint32_t free_bytes(bool leaves_behind)
-{
-    uint64_t slowest = input.end;
-    for (struct reader *reader = input.readers; reader < input.readers + step.tasks; reader++) {
-        if (leaves_behind && !reader->position)
-            reader->position = DETACHED;
-        slowest = MIN(slowest, reader->position);
-    }
-    return RING_BYTES - (uint32_t)MAX(input.end - slowest, input.end % RING_BYTES);
-}
-
-/* Returns how much to read. */
-static uint32_t await_demand(void)
-{
-    while (!input.wanted)
-        os_cond_wait(&input.changed, &input.lock, DEADLINE_NEVER);
-    const uint64_t deadline = os_deadline_ms(PATIENCE_MS);
-    uint32_t space;
-    for (bool is_late = false;; is_late = os_deadline_ms(0) >= deadline) {
-        space = free_bytes(is_late);
-        if (space)
-            break;
-        os_cond_wait(&input.changed, &input.lock, is_late ? DEADLINE_NEVER : deadline);
-    }
-    return MIN(space, input.wanted);
-}
-
-static void *stream_thread(void *unused)
+static void supply(const void *data, size_t bytes)
 {
     os_mutex_lock(&input.lock);
-    while (!input.has_ended) {
-        const uint32_t count = await_demand();
-        ssize_t got;
-        os_mutex_unlock(&input.lock);
-        for (;;) {
-            got = read(STDIN_FILENO, input.ring + input.end % RING_BYTES, count);
-            if (got >= 0 || (errno != EINTR && errno != EAGAIN))
-                break;
-            (void)poll(&(struct pollfd){.fd = STDIN_FILENO, .events = POLLIN}, 1, -1);
-        }
-        os_mutex_lock(&input.lock);
-        input.end += (uint64_t)MAX(got, 0);
-        input.has_ended = got <= 0;
-        input.error = got < 0 ? E_IO : E_OK;
-        answer_waiting();
-    }
-    os_mutex_unlock(&input.lock);
-    return NULL;
+    ASSERT(bytes <= INPUT_RING_BYTES);
+    if (!input.ring)
+        input.ring = resize(NULL, INPUT_RING_BYTES);
+    const size_t at = input.end % INPUT_RING_BYTES, first = MIN(bytes, INPUT_RING_BYTES - at);
+    memcpy(input.ring + at, data, first);
+    memcpy(input.ring, (const char *)data + first, bytes - first);
+    input.end += bytes;
+    answer_waiting();
+    unlock_changed();
 }
+
+static void end(err_t err)
+{
+    os_mutex_lock(&input.lock);
+    input.has_ended = true;
+    input.error = err;
+    answer_waiting();
+    unlock_changed();
+}
+
+/* The source repeats this for as long as it is held up. */
+static void leave_late_readers(void)
+{
+    os_mutex_lock(&input.lock);
+    const bool is_patient = os_deadline_ms(0) < input.patient_until;
+    for (size_t i = 0; !is_patient && i < input.ranks->count; i++)
+        if (!input.readers[i].position)
+            input.readers[i].position = DETACHED;
+    unlock_changed();
+}
+
+const struct input_outlet input_readers = {supply, end, leave_late_readers};
 
 /* ---- starting ---- */
 
-bool input_share(void)
+void input_readers_start(const struct step_details *details, const agent_ranks *ranks,
+                         void (*note)(struct agent_demand demand))
 {
-    struct stat status;
-    if (step.tasks == 1 || fstat(STDIN_FILENO, &status) != 0 || S_ISCHR(status.st_mode))
-        return false;
-    const off_t offset = S_ISREG(status.st_mode) ? lseek(STDIN_FILENO, 0, SEEK_CUR) : -1;
-    input.is_file = offset >= 0;
-    input.ring = resize(NULL, input.is_file ? BLOCK_BYTES : RING_BYTES);
-    input.readers = resize(NULL, step.tasks * sizeof *input.readers);
-    for (uint32_t rank = 0; rank < step.tasks; rank++)
-        input.readers[rank] = (struct reader){.position = (uint64_t)MAX(offset, 0)};
+    input.is_file = details->input == STEP_INPUT_FILE;
+    input.ranks = ranks;
+    input.note = note;
+    input.patient_until = DEADLINE_NEVER;
+    if (input.is_file)
+        input.ring = resize(NULL, INPUT_BLOCK_BYTES);
+    input.readers = resize(NULL, ranks->count * sizeof *input.readers);
+    for (size_t i = 0; i < ranks->count; i++)
+        input.readers[i] = (struct reader){.position = details->input_offset};
     if (os_create(os_budget(), OBJECT_ENDPOINT, 0, 0, 0, &input.endpoint) ||
         os_create(os_budget(), OBJECT_NOTIFICATION, 0, 0, 0, &input.arrival))
         slurm_die("out of memory");
-    srun_start_thread(serve_thread);
-    return true;
+    steps_start_thread(serve_thread, NULL);
 }
 
-handle_t input_of_task(uint32_t rank)
+handle_t input_readers_open(uint32_t index)
 {
     handle_t copy = HANDLE_NONE;
-    if (input.endpoint && !(input.is_file && rank == 0) && sink_open(input.endpoint, rank + 1, &copy))
+    if (input.endpoint && !(input.is_file && input.ranks->at[index] == 0) &&
+        sink_open(input.endpoint, index + 1, &copy))
         slurm_die("out of memory");
     return copy;
 }
 
-void input_begin(void)
+void input_readers_begin(void)
 {
-    if (input.endpoint && !input.is_file)
-        srun_start_thread(stream_thread);
+    os_mutex_lock(&input.lock);
+    input.patient_until = os_deadline_ms(INPUT_PATIENCE_MS);
+    os_mutex_unlock(&input.lock);
 }

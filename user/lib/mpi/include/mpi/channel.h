@@ -1,7 +1,7 @@
-/* The socket between pmix-server, whose standard input it is, and the mpi-rank that has started it.
+/* The socket between pmix-server, whose standard input it is, and the agent that has started it.
  *
  * A message is a header and its data. The server sends one request at a time, and each is answered with a message of
- * the same kind. The server ends when mpi-rank closes the socket. */
+ * the same kind. The server ends when the agent closes the socket. */
 #pragma once
 
 #include <stdbool.h>

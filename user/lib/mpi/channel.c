@@ -1,4 +1,4 @@
-#include "channel.h"
+#include <mpi/channel.h>
 
 #include <stdlib.h>
 #include <sys/socket.h>

@@ -1,4 +1,4 @@
-/* PMIx runs over loopback TCP, where its library believes the user id that a client claims. For both mpi-rank and
+/* PMIx runs over loopback TCP, where its library believes the user id that a client claims. For both an agent and
  * pmix-server. */
 #pragma once
 

@@ -1,0 +1,96 @@
+"""The agents of a step: their loss, job control, and ranks that misbehave."""
+import concurrent.futures
+import re
+import shlex
+
+import pytest
+from job_cluster import booted
+from limits import HANG_S
+from movable import stop_all, waiting, without
+
+ASK = 'ask() { echo "cmd=$*" >&$PMI_FD; read -r answer <&$PMI_FD; }'
+
+
+@pytest.fixture(scope="module")
+def sh():
+    with booted("test_agents", smp="2", mem=256) as shell:
+        yield shell
+
+
+@pytest.fixture(autouse=True)
+def empty_directory(sh):
+    sh("rm -rf /data/w; mkdir /data/w")
+    yield
+    stop_all(sh)
+
+
+def submit(sh, options, command):
+    return int(sh(f"cd /data/w; sbatch --parsable --no-requeue -o out {options} --wrap {shlex.quote(command)}"))
+
+
+def await_text(sh, text, count=1):
+    sh.until(lambda: sh("cat /data/w/out 2>/dev/null; true").count(text) == count, f"{text!r} is printed {count} times")
+
+
+def processes(sh, name, state="running"):
+    return re.findall(rf"(?m)^ *(\d+\.\d+) .*\b{name} +{state}", sh("ps"))
+
+
+def test_a_killed_agent_ends_its_step_with_the_cause(sh):
+    job = submit(sh, "-N3", "srun -O -n6 sh -c 'echo ready; exec sleep 999'; echo status $?; " + waiting("killed"))
+    await_text(sh, "ready", 6)
+    [agent] = [process for process in processes(sh, "step-agent") if process.startswith("2.")]
+    sh(f"kill -9 {agent}")
+    await_text(sh, "status 137")
+    assert re.findall("error: .*", sh("cat /data/w/out")) == ["error: node2: step-agent: Killed"]
+    assert not [process for process in processes(sh, "sleep") if not process.startswith("1.")] and not processes(sh, "step-agent")
+    assert f"{job}.0|CANCELLED|0:9" in sh(f"sacct -nP -j {job} -o JobID,State,ExitCode")
+
+
+def test_a_rank_that_closes_everything_hides_no_failure(sh):
+    task = shlex.quote("[ $SLURM_PROCID = 0 ] && exec sh -c 'exec >&- 2>&- 4>&- 100>&-; touch up; sleep 999'; "
+                       "until [ -e up ]; do sleep 0.2; done; exit 3")
+    assert "task 1: Exited with exit code 3" in sh(f"cd /data/w; srun -K -O -N1 -n2 sh -c {task}", status=3)
+
+
+@pytest.mark.parametrize(("deed", "words"), [
+    ("ask nonsense", "rank 1 sent a PMI request that is not supported: cmd=nonsense"),
+    ("head -c 3000 /dev/zero | tr -c x x >&$PMI_FD", "rank 1 sent an oversized PMI request"),
+    ("yes cmd=get_maxes >&$PMI_FD", "rank 1 does not read the answers"),
+    ("ask finalize; exit", "so rank 0 cannot finish: rank 1 ended after MPI_Finalize")])
+def test_a_rank_that_misuses_pmi_ends_the_step(sh, deed, words):
+    task = shlex.quote(f"{ASK}; ask init pmi_version=1; [ $PMI_RANK = 0 ] || {{ {deed}; sleep 999; }}; ask barrier_in")
+    assert words in sh(f"srun -O -N2 -n2 sh -c {task}", status=1)
+
+
+def test_a_slow_reader_loses_no_line(sh):
+    lines = sh("srun -Q -O -N3 -n6 -l seq 20000 | { sleep 3; awk '$2 != ++n[$1] { bad++ } END { print NR, bad + 0 }'; }")
+    assert lines == "120000 0\n"
+
+
+def test_no_rank_starts_if_a_file_cannot_be_opened(sh):
+    text = sh("cd /data/w; mkdir o0 o1; srun -Q -N3 -o o%t/file touch ran; echo $?; ls")
+    assert "Could not open o2/file" in text and text.split()[-3:] == ["1", "o0", "o1"]
+
+
+def test_the_terminal_stops_and_continues_the_ranks(sh):
+    before = sh.cluster.type(1, "srun -Q -N3 sh -c 'echo up$SLURM_PROCID.; exec sleep 999'; echo status $?.\n")
+    for rank in range(3):
+        sh.cluster.expect(1, rf"up{rank}\.", since=before, limit=HANG_S)
+    sh.cluster.type(1, "\x1a")
+    sh.until(lambda: len(processes(sh, "sleep", "stopped")) == 3 and processes(sh, "srun", "stopped"), "all are stopped")
+    sh.cluster.type(1, "fg; echo then $?.\n")
+    sh.until(lambda: len(processes(sh, "sleep")) == 3, "all run again")
+    sh.cluster.type(1, "\x03")
+    sh.cluster.expect(1, r"then 130\.", since=before, limit=HANG_S)
+
+
+def test_a_lost_node_ends_run_and_leaves_no_rank(sh):
+    command = "run --mpi -n 3 --cpu 2 sh -c 'echo ready; exec sleep 999' >/data/w/out"
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        running = pool.submit(sh, command, 2, 125)
+        await_text(sh, "ready", 3)
+        with without(sh, 3):
+            assert "node 3 was lost" in running.result()
+            sh.until(lambda: not re.search("sleep|step-agent", sh("ps; true")), "the ranks to end")
+    sh.all_ready()
