@@ -34,6 +34,8 @@ SIM_TESTS += $(call fs_kept_seeds,faults,567 2258 2741 3254) $(call fs_kept_seed
   $(FS_SIM),--scenario,write-order,--seeds,5 $(FS_SIM),--scenario,unmirror-full-disk,--seeds,4
 SIM_TESTS += $(FS_SIM),--seeds,93 $(FS_FIXTURES:%=$(FS_SIM),--fixture,%) $(FS_SIM),--level,3,--fixture,$(firstword $(FS_FIXTURES)) \
   $(HASHRING_SIM),100
+SIM_TESTS += $(FS_SIM),--scenario,shared-flocks,--seeds,2
+LONG_TESTS_simulators += $(FS_SIM),--scenario,thousand-flocks,--seeds,1
 SIM_TESTS += $(FS_SANITIZED),--seeds,4 $(FS_SIM),--scenario,mixed,--seeds,36
 SIM_TESTS += $(FS_SIM),--scenario,bad-links,--seeds,20
 SIM_TESTS += $(foreach name,terms values relays full-roster clients crowd-of-readers crowd-on-slow-disks crowd-on-slow-network,$(FS_SIM),--scenario,$(name),--seeds,2)

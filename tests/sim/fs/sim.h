@@ -312,6 +312,8 @@ void scenario_repair_spares_scratch(void);
 void scenario_scratch_disks(void);
 void scenario_discards(void);
 void scenario_lock_shares(void);
+void scenario_shared_flocks(void);
+void scenario_thousand_flocks(void);
 void scenario_everyday_work(void);
 void scenario_space_after_upgrade(void);
 void scenario_space_shares(void);

@@ -4,6 +4,11 @@
  * Every lock is also entered in the inode, which decides between byte ranges. A new holder removes the entries in its
  * way whose grants have ended. That fences their holders, because a commit compares the whole inode.
  *
+ * When shared flocks come at once, or the inode has LISTED_MAX entries, they *join* one entry that stands for them
+ * all. They take and release it without a change of the inode, so any number of nodes can do that at once. The *joint
+ * entry* has a random id in place of a server, and so have the joined locks at their nodes. Only a conflicting holder
+ * removes it, as it would remove any shared flock whose grant has ended.
+ *
  * A lost lock fences the reads and writes of its opener. It also fences the writes of the same account's other openers
  * on that node, unless they have locks of their own. The command that `flock` runs relies on the lock in that way.
  *
@@ -17,16 +22,19 @@
 
 #include <vfs/locks.h>
 
-#define LOCKS_MAX 256u /* on one file */
-#define OWN_LOCKS 1u   /* of those that the server may have: its lease */
-#define PARKED    2u   /* in place of a server, whose incarnation is odd. `opener` is the task */
-#define GUARD     1u   /* in place of the node of a parked lock */
+#define LOCKS_MAX  256u               /* on one file */
+#define LISTED_MAX 64u                /* see above */
+#define DRAW_PAUSE (10 * MILLISECOND) /* for a change of the inode; see await_joint_entry */
+#define OWN_LOCKS  1u                 /* of those that the server may have: its lease */
+#define PARKED     2u                 /* in place of a server, whose incarnation is odd. `opener` is the task */
+#define GUARD      1u                 /* in place of the node of a parked lock */
 
 struct lock_change {
     struct range_lock wanted;
     struct array kept; /* this node's other locks afterwards */
     uint32_t user;
     uint64_t task;
+    bool has_rivals; /* other shared flocks are being taken at this moment */
 };
 
 struct lock_saving {
@@ -60,6 +68,11 @@ bool lock_is_parked(const struct range_lock *lock)
     return lock->server == PARKED;
 }
 
+static bool is_joint(const struct range_lock *lock)
+{
+    return lock->server % 2 == 0 && lock->server > PARKED;
+}
+
 static bool is_parked_by(const struct range_lock *lock, uint64_t task)
 {
     return lock->server == PARKED && lock->opener == task;
@@ -85,7 +98,7 @@ static bool lists_grant(struct slice locks, uint64_t server, uint64_t grant)
 
 static bool is_lost(const struct file *file, const struct range_lock *own)
 {
-    return !lists_grant(file->inode.locks, own->server, own->grant);
+    return !lists_grant(file->inode.locks, own->server, is_joint(own) ? own->server : own->grant);
 }
 
 uint32_t locks_lost(const struct file *file)
@@ -133,8 +146,10 @@ static bool has_lost_before(const struct file *file, const struct range_lock *wa
 static void add_held_locks(const struct file *file, struct array *locks)
 {
     EACH (const struct range_lock, own, file->locks) {
+        struct range_lock held = *own;
+        held.server = file->fs->incarnation;
         if (!is_lost(file, own))
-            array_add(locks, SLICE_OF(*own));
+            array_add(locks, SLICE_OF(held));
     }
 }
 
@@ -239,11 +254,20 @@ static err_t grant_for_ranges(struct file *file, struct range_lock *lock, uint32
     return E_OK;
 }
 
+static bool uses_grant(const struct file *file, uint64_t grant)
+{
+    EACH (const struct range_lock, own, file->locks) {
+        if (own->grant == grant)
+            return true;
+    }
+    return false;
+}
+
 static void release_unused_grants(struct file *file)
 {
     size_t count = 0;
     EACH (const struct file_grant, held, file->grants) {
-        if (lists_grant(array_slice(&file->locks), file->fs->incarnation, held->grant.fence))
+        if (uses_grant(file, held->grant.fence))
             ((struct file_grant *)file->grants.at)[count++] = *held;
         else
             release_grant(file, held);
@@ -258,9 +282,73 @@ struct lock_count locks_count(const struct inode *inode)
     return count;
 }
 
+static bool is_shared_flock(const struct range_lock *lock)
+{
+    return lock->owner == FILE_LOCK_FLOCK && lock->type == FILE_LOCK_SHARED;
+}
+
+static bool has_joint_entry(const struct file *file)
+{
+    EACH (const struct range_lock, held, file->inode.locks) {
+        if (is_joint(held))
+            return true;
+    }
+    return false;
+}
+
+static bool should_join(const struct file *file, const struct lock_change *change)
+{
+    const bool is_crowded = file->inode.locks.bytes >= LISTED_MAX * sizeof(struct range_lock);
+    return is_shared_flock(&change->wanted) && (change->has_rivals || is_crowded || has_joint_entry(file));
+}
+
+/* Returns the id of the joint entry, which is added if `locks` has none. */
+static uint64_t join(struct array *locks, struct range_lock wanted)
+{
+    EACH (const struct range_lock, held, *locks) {
+        if (is_joint(held))
+            return held->server;
+    }
+    wanted.server = wanted.grant = (host_random() | 2 * PARKED) & ~1ull;
+    ASSERT(is_joint(&wanted));
+    array_add(locks, SLICE_OF(wanted));
+    return wanted.server;
+}
+
+/* Those of this node's locks that have entries of their own. The caller frees them. */
+static struct array listed_of(const struct array *own_locks)
+{
+    struct array listed = {0};
+    EACH (const struct range_lock, own, *own_locks) {
+        if (!is_joint(own))
+            array_add(&listed, SLICE_OF(*own));
+    }
+    return listed;
+}
+
+static bool alters_inode(const struct file *file, const struct lock_change *change, const struct array *locks)
+{
+    if (file->locks_unpublished || locks->bytes != file->inode.locks.bytes)
+        return true;
+    if (change->wanted.type != FILE_UNLOCKED &&
+        (!is_joint(&change->wanted) || is_lost(file, &change->wanted))) /* its entry is new */
+        return true;
+    struct array before = listed_of(&file->locks), after = listed_of(&change->kept);
+    const bool differ = !slices_equal(array_slice(&before), array_slice(&after));
+    array_free(&before);
+    array_free(&after);
+    return differ;
+}
+
 static err_t try_publish(struct file *file, void *context)
 {
     struct lock_change *change = context;
+    change->wanted.server = file->fs->incarnation;
+    bool joins = should_join(file, change);
+    if (joins) { /* no swap may follow to prove that the inode is the newest */
+        TRY(file_refresh(file));
+        joins = should_join(file, change);
+    }
     struct array locks = {0};
     bool acquires = change->wanted.type != FILE_UNLOCKED;
     if (acquires) /* the swap succeeds only if this inode is the newest */
@@ -272,10 +360,12 @@ static err_t try_publish(struct file *file, void *context)
     if (!err && acquires && !change->wanted.grant)
         err = grant_for_ranges(file, &change->wanted, change->user);
     EACH (const struct range_lock, own, change->kept) {
-        if (lists_grant(file->inode.locks, own->server, own->grant)) /* a lost lock stays lost */
+        if (!is_joint(own) && !is_lost(file, own)) /* a lost lock stays lost */
             array_add(&locks, SLICE_OF(*own));
     }
-    if (acquires)
+    if (joins)
+        change->wanted.server = join(&locks, change->wanted);
+    else if (acquires)
         array_add(&locks, SLICE_OF(change->wanted));
     next.locks = array_slice(&locks);
     struct lock_count count = locks_count(&next);
@@ -288,9 +378,10 @@ static err_t try_publish(struct file *file, void *context)
     }
     if (!err && acquires && locks.bytes > LOCKS_MAX * sizeof(struct range_lock))
         err = E_FULL;
-    if (!err)
+    const bool swaps = alters_inode(file, change, &locks);
+    if (!err && swaps)
         err = queues_admit(file->fs, &file->places, next.value);
-    if (!err)
+    if (!err && swaps)
         err = file_swap(file, &next, UNSEEN);
     array_free(&locks);
     return err;
@@ -342,6 +433,7 @@ static err_t publish(struct file *file, struct lock_change *change)
 static void carve(struct array *locks, struct range_lock held, struct range_lock *wanted)
 {
     struct vfs_lock old = decode(&held), merged = decode(wanted), parts[2] = {old};
+    old.server = merged.server; /* also if it has joined */
     const bool is_other_mapping = is_mapping(&held) && held.opener != wanted->opener;
     const uint32_t count = is_other_mapping ? 1 : vfs_lock_carve(&old, &merged, parts);
     for (uint32_t i = 0; i < count; i++) {
@@ -353,9 +445,9 @@ static void carve(struct array *locks, struct range_lock held, struct range_lock
     wanted->last = merged.last;
 }
 
-err_t locks_set(struct file *file, struct range_lock lock, uint32_t user, uint64_t task)
+static err_t set_lock(struct file *file, struct range_lock lock, uint32_t user, uint64_t task, bool has_rivals)
 {
-    struct lock_change change = {.wanted = lock, .user = user, .task = task};
+    struct lock_change change = {.wanted = lock, .user = user, .task = task, .has_rivals = has_rivals};
     struct array held_here = {0};
     add_held_locks(file, &held_here);
     const bool is_taken = find_conflict(&held_here, &lock, task) != NULL;
@@ -365,12 +457,16 @@ err_t locks_set(struct file *file, struct range_lock lock, uint32_t user, uint64
     EACH (const struct range_lock, held, file->locks) {
         carve(&change.kept, *held, &change.wanted);
     }
-    size_t foreign = file->inode.locks.bytes - smaller(file->inode.locks.bytes, file->locks.bytes);
     if (change.kept.bytes <= file->locks.bytes || lock.type != FILE_UNLOCKED ||
-        foreign + change.kept.bytes <= LOCKS_MAX * sizeof lock)
+        file->inode.locks.bytes + change.kept.bytes - file->locks.bytes <= LOCKS_MAX * sizeof lock)
         return publish(file, &change);
     array_free(&change.kept); /* an unlock that splits a range needs an entry, too */
     return E_FULL;
+}
+
+err_t locks_set(struct file *file, struct range_lock lock, uint32_t user, uint64_t task)
+{
+    return set_lock(file, lock, user, task, false);
 }
 
 err_t locks_queue(struct file *file, uint8_t type, bool wait, uint32_t user, struct file_grant *grant)
@@ -379,11 +475,34 @@ err_t locks_queue(struct file *file, uint8_t type, bool wait, uint32_t user, str
     return take_grant(file, type == FILE_LOCK_SHARED, wait ? DEADLINE_NEVER : 0, grant);
 }
 
+/* Whether another shared grant has already followed this one. */
+static bool is_followed(struct file *file, uint64_t grant)
+{
+    uint64_t newest;
+    return host_lock_newest(file->fs, name_of(file, true, 0), &newest) == E_OK && newest > grant;
+}
+
+/* One of the rivals must add the joint entry, and all that try would queue for the inode. So they draw lots, with odds
+ * that rise in each round. */
+static void await_joint_entry(struct file *file)
+{
+    for (uint32_t odds = CLUSTER_NODES_MAX; odds > 1 && !has_joint_entry(file); odds /= 4) {
+        if (host_random() % odds == 0)
+            return;
+        pause_for(DRAW_PAUSE);
+        if (file_refresh(file) != E_OK)
+            return;
+    }
+}
+
 err_t locks_set_flock(struct file *file, struct range_lock lock, struct file_grant grant, uint64_t task)
 {
     array_add(&file->grants, SLICE_OF(grant));
     lock.grant = grant.grant.fence;
-    err_t err = locks_set(file, lock, grant.user, task);
+    const bool has_rivals = is_shared_flock(&lock) && !has_joint_entry(file) && is_followed(file, lock.grant);
+    if (has_rivals)
+        await_joint_entry(file);
+    err_t err = set_lock(file, lock, grant.user, task, has_rivals);
     release_unused_grants(file);
     return err;
 }
@@ -400,12 +519,13 @@ err_t locks_test(struct file *file, struct range_lock *lock, uint64_t task)
     return err == E_AGAIN ? E_OK : err;
 }
 
+/* Those that have joined are unknown. A caller that finds no holder of a flock asks all nodes. */
 err_t locks_holders(struct file *file, const struct range_lock *wanted, struct array *nodes)
 {
     TRY(file_refresh(file));
     EACH (const struct range_lock, held, file->inode.locks) {
         const uint32_t node = held->node;
-        bool is_new = held->server != PARKED && conflict(held, wanted);
+        bool is_new = held->server != PARKED && !is_joint(held) && conflict(held, wanted);
         EACH (const uint32_t, listed, *nodes) {
             is_new &= *listed != node;
         }
