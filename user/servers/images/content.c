@@ -9,7 +9,6 @@
 #include <base/try.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <os/log.h>
 #include <os/pager.h>
 #include <os/service.h>
 #include <os/startup.h>
@@ -21,11 +20,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define KEEP_NS      60000000000ull /* for which an unused image or file stays */
-#define PIN_IDLE_NS  200000000ull   /* for which an unused image stays pinned, so that short tasks share one pin */
-#define PIN_RENEW_NS 10000000000ull
-#define PIN_RETRY_NS 1000000000ull
-#define TRIM_MS      250u
+#define KEEP_NS     60000000000ull /* for which an unused image or file stays */
+#define PIN_IDLE_NS 200000000ull   /* for which an unused image stays pinned, so that short tasks share one pin */
+#define TRIM_MS     250u
 
 #define SMALL_READ_BYTES 256u
 #define TABLE_SHARE      64u /* of the node's memory, for the known paths of one image */
@@ -71,69 +68,23 @@ err_t content_error(int error)
     }
 }
 
-static err_t reopen(struct content *c)
-{
-    int fd = image_open(c->store, c->hash);
-    if (fd < 0)
-        return content_error(errno);
-    if (c->fd >= 0)
-        close(c->fd);
-    c->fd = fd;
-    return E_OK;
-}
-
-static err_t read_exactly(int fd, uint64_t offset, void *to, size_t bytes)
-{
-    for (size_t done = 0; done < bytes;) {
-        ssize_t count = pread(fd, (uint8_t *)to + done, bytes - done, (off_t)(offset + done));
-        if (count <= 0)
-            return count ? E_IO : E_CORRUPT;
-        done += (size_t)count;
-    }
-    return E_OK;
-}
-
-static err_t unpack_once(struct content *c, const struct image_block *block, void *to)
-{
-    TRY(read_exactly(c->fd, block->offset, c->packed, block->packed_bytes));
-    return image_block_unpack(block, c->packed, to);
-}
-
-/* Blocks. The second try helps after a restart of the file server, and after a damaged image was added again. */
-static err_t unpack(struct content *c, uint32_t number, void *to)
-{
-    const struct image_block block = image_block_at(c->index, number);
-    err_t err = unpack_once(c, &block, to);
-    if (err && reopen(c) == E_OK)
-        err = unpack_once(c, &block, to);
-    if (err == E_CORRUPT)
-        os_log_error("images: block %u of image %.12s is damaged; add the image again", number, c->hash);
-    return err;
-}
-
 /* ---- the pin, which keeps the file in /data for other nodes ---- */
 
 /* Blocks. Takes, renews or releases it. Returns whether the image was without one. A mount does not fail with its pin:
- * this node reads on from the open file. Nothing reports that a pin has ended with the lease, so it is renewed. */
-static bool update_pin(struct content *c, bool at_once)
+ * this node reads on from the open file. */
+static bool update_pin(struct content *c)
 {
     os_mutex_lock(&c->pinning);
     os_mutex_lock(&lock);
     const bool is_used = c->users, is_idle = !is_used && now_ns() - c->unused_since_ns >= PIN_IDLE_NS;
     os_mutex_unlock(&lock);
-    const int old = c->pin;
-    const uint64_t retry_ns = at_once ? 0 : PIN_RETRY_NS;
-    const uint64_t period_ns = old >= 0 ? PIN_RENEW_NS : retry_ns;
-    if (is_idle) {
-        c->pin = -1;
-    } else if (is_used && now_ns() - c->pinned_ns >= period_ns) {
-        c->pin = image_pin(c->store, c->hash);
-        c->pinned_ns = now_ns();
-    }
-    if (old >= 0 && old != c->pin)
-        close(old);
+    const bool was_unpinned = c->pin.fd < 0;
+    if (is_idle)
+        pin_release(&c->pin);
+    else if (is_used)
+        pin_keep(&c->pin, c->store, c->hash);
     os_mutex_unlock(&c->pinning);
-    return old < 0;
+    return was_unpinned;
 }
 
 /* Apart from the trimming, which must go on while /data is unavailable. */
@@ -145,7 +96,7 @@ static void pin_thread(void *unused)
         for (struct content *c = contents; c; c = c->next) {
             being_pinned = c;
             os_mutex_unlock(&lock);
-            (void)update_pin(c, false);
+            (void)update_pin(c);
             os_mutex_lock(&lock);
         }
         being_pinned = NULL;
@@ -160,8 +111,7 @@ static void content_free(struct content *c)
     ASSERT(!c->users && !c->mapped_files);
     if (c->fd >= 0)
         close(c->fd);
-    if (c->pin >= 0)
-        close(c->pin);
+    pin_release(&c->pin);
     if (c->cache)
         os_handle_close(c->cache);
     free(c->unpacked);
@@ -201,34 +151,6 @@ static void trim_thread(void *unused)
 
 /* ---- blocks ---- */
 
-/* Blocks. With `reading`. The range lies in one block, which another thread may just have loaded. */
-static err_t load_and_read(struct content *c, uint64_t position, void *to, size_t bytes)
-{
-    const uint64_t skipped = position % IMAGE_BLOCK_BYTES;
-    if (os_cache_read(c->cache, position, to, bytes) == E_OK)
-        return E_OK;
-    const err_t err = unpack(c, (uint32_t)(position / IMAGE_BLOCK_BYTES), c->unpacked);
-    if (err)
-        return err;
-    memcpy(to, c->unpacked + skipped, bytes);
-    (void)os_cache_supply(c->cache, position - skipped, c->unpacked, IMAGE_BLOCK_BYTES, false);
-    return E_OK;
-}
-
-static err_t read_blocks(struct content *c, uint64_t position, void *to, size_t bytes)
-{
-    err_t err = E_OK;
-    for (size_t done = 0, part; !err && done < bytes; done += part) {
-        part = MIN(bytes - done, IMAGE_BLOCK_BYTES - (position + done) % IMAGE_BLOCK_BYTES);
-        if (os_cache_read(c->cache, position + done, (uint8_t *)to + done, part) == E_OK)
-            continue;
-        os_mutex_lock(&c->reading);
-        err = load_and_read(c, position + done, (uint8_t *)to + done, part);
-        os_mutex_unlock(&c->reading);
-    }
-    return err;
-}
-
 /* A lookup or a listing makes many small reads in one page, and each read of the cache takes the kernel lock. */
 static err_t read_root(void *context, uint64_t position, void *to, size_t bytes)
 {
@@ -239,11 +161,11 @@ static err_t read_root(void *context, uint64_t position, void *to, size_t bytes)
     struct content *c = context;
     const uint64_t skipped = position % PAGE_BYTES;
     if (!c->serial || bytes > SMALL_READ_BYTES || skipped + bytes > PAGE_BYTES)
-        return read_blocks(c, position, to, bytes);
+        return blocks_read(c, position, to, bytes);
     if (last.serial != c->serial || last.position != position - skipped) {
         last.serial = 0;
         last.position = position - skipped;
-        const err_t err = read_blocks(c, last.position, last.bytes, PAGE_BYTES);
+        const err_t err = blocks_read(c, last.position, last.bytes, PAGE_BYTES);
         if (err)
             return err;
         last.serial = c->serial;
@@ -302,7 +224,7 @@ static err_t read_index(struct content *c)
 
 static err_t content_read(struct content *c)
 {
-    TRY(reopen(c));
+    TRY(blocks_reopen(c));
     TRY(read_index(c));
     c->packed = malloc(IMAGE_PACKED_BYTES_MAX);
     c->unpacked = calloc(1, IMAGE_BLOCK_BYTES);
@@ -346,7 +268,7 @@ static err_t find_or_read(uint32_t store, const char *hash, struct content **con
         return E_NO_MEMORY;
     strcpy(fresh->hash, hash);
     fresh->store = store;
-    fresh->fd = fresh->pin = -1;
+    fresh->fd = fresh->pin.fd = -1;
     err_t err = content_read(fresh);
     if (!err)
         *content_out = use(store, hash, fresh);
@@ -364,7 +286,7 @@ err_t content_open(const char *hash, uint32_t user, struct content **content_out
         err = content_error(error);
     else
         err = find_or_read(store, hash, content_out);
-    if (err || !update_pin(*content_out, true))
+    if (err || !update_pin(*content_out))
         return err;
     error = image_check(store, hash);
     if (!error)

@@ -7,6 +7,8 @@
 #include <images/store.h>
 #include <os/sync.h>
 
+#include "pin.h"
+
 #define WORKER_PRIORITY 18u
 
 struct content {
@@ -16,7 +18,7 @@ struct content {
     uint64_t serial;            /* unique since the server started */
     uint64_t table_at, buckets; /* of its known paths */
     uint32_t mapped_files;      /* grows only while it has users */
-    /* Private to content.c. */
+    /* Private to content.c and blocks.c. */
     struct content *next;
     uint32_t store;
     uint32_t users;
@@ -24,10 +26,9 @@ struct content {
     struct os_mutex reading; /* guards `fd` and the two buffers */
     int fd;
     uint8_t *packed, *unpacked;
-    struct os_mutex pinning; /* guards the next two */
-    int pin;                 /* of image_pin, or -1 */
-    uint64_t pinned_ns;      /* the last attempt to take or renew it */
-    handle_t cache;          /* of the unpacked file system, and then the known paths */
+    struct os_mutex pinning; /* guards `pin` */
+    struct pin pin;
+    handle_t cache; /* of the unpacked file system, and then the known paths */
 };
 
 extern uint64_t content_node_bytes; /* the memory of the node */
@@ -44,6 +45,11 @@ err_t content_grant(const struct content *c, handle_t reply);
 /* Ends those grants in all layers. */
 void content_recall(const struct content *c);
 void content_add_known(const struct content *c, const struct known_path *path);
+
+/* blocks.c. These block. */
+err_t blocks_reopen(struct content *c); /* the image's file */
+err_t read_exactly(int fd, uint64_t offset, void *to, size_t bytes);
+err_t blocks_read(struct content *c, uint64_t position, void *to, size_t bytes); /* of the unpacked file system */
 
 /* mapped.c. Blocks. A new handle to a sealed Memory that shows the file. */
 err_t content_memory(struct content *c, uint64_t inode, const struct erofs_data *data, handle_t *memory_out);
