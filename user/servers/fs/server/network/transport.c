@@ -3,6 +3,8 @@
  *   - Nothing is sent again on a new connection; the callers retry.
  *   - Any task may close a connection. Only its receiving task frees it, after the sending task has ended.
  *   - A connection ends when its peer is down or has rebooted, or the cluster key has changed.
+ *   - All nodes may dial at once. Those beyond the limit of handshakes wait in the listener's queue. Only an address
+ *     with more handshakes than a file server ever begins is rejected, so that it cannot occupy them all.
  *   - In a large cluster, an idle connection is *retired*. Each side sends a farewell as its last record, and reads
  * until that of the other side. So no message is lost and no call fails. Later messages take a new connection. */
 #include "server/network/channel.h"
@@ -13,10 +15,13 @@
 #include <idl/socket.h>
 #include <seal/primitives.h>
 
-#define FS_PORT             7402u
-#define UNAUTHENTICATED_MAX 32u
-#define REDIAL_DELAY        (SECOND / 4)
-#define IDLE_LIMIT          (3 * PATIENCE) /* longer than any call waits */
+#define FS_PORT                7402u
+#define HANDSHAKES_PER_ADDRESS 16u
+#define HANDSHAKES_MIN         32u
+#define BYTES_PER_HANDSHAKE    (2u << 20) /* of the server's memory; its buffers and its stack take an eighth of that */
+#define BACKLOG                (2 * CLUSTER_NODES_MAX)
+#define REDIAL_DELAY           (SECOND / 4)
+#define IDLE_LIMIT             (3 * PATIENCE) /* longer than any call waits */
 
 struct connection {
     struct connection *next;
@@ -32,7 +37,9 @@ struct connection {
 };
 
 static struct connection *connections; /* newest first; accepted ones only once they are authenticated */
-static uint32_t unauthenticated;
+static struct connection *unauthenticated;
+static uint32_t handshakes; /* the length of that list */
+static struct event handshake_ended;
 
 static void close_connection(struct connection *c)
 {
@@ -104,13 +111,17 @@ static void receive_until_closed(struct connection *c)
         host_wait(&c->changed, DEADLINE_NEVER);
 }
 
-static void destroy(struct connection *c)
+static void unlist(struct connection **link, const struct connection *c)
 {
-    struct connection **link = &connections;
     while (*link && *link != c)
         link = &(*link)->next;
     if (*link)
         *link = c->next;
+}
+
+static void destroy(struct connection *c)
+{
+    unlist(&connections, c);
     channel_destroy(&c->channel);
     release(c);
 }
@@ -155,7 +166,9 @@ static void accepted_task(void *argument)
     bool proven = !channel_greet(&c->channel, false) && !cluster_find_peer(c->channel.node, &c->address) &&
                   c->address.ipv4 == c->accepted_from &&
                   !channel_receive(&c->channel, host_now() + RPC_PATIENCE, &first);
-    unauthenticated--;
+    unlist(&unauthenticated, c);
+    handshakes--;
+    host_wake(&handshake_ended);
     if (proven) {
         c->next = connections;
         connections = c;
@@ -252,18 +265,37 @@ static err_t open_listener(handle_t *listener)
     TRY(open_socket(DEADLINE_NEVER, listener));
     TRY(socket_option(*listener, DEADLINE_NEVER, REUSE_ADDRESS, 1));
     TRY(socket_bind(*listener, DEADLINE_NEVER, 0, FS_PORT));
-    return socket_listen(*listener, DEADLINE_NEVER, UNAUTHENTICATED_MAX);
+    return socket_listen(*listener, DEADLINE_NEVER, BACKLOG);
+}
+
+static uint32_t handshakes_with(uint32_t ipv4)
+{
+    uint32_t count = 0;
+    for (const struct connection *c = unauthenticated; c; c = c->next)
+        if (c->accepted_from == ipv4)
+            count++;
+    return count;
+}
+
+static uint64_t handshakes_max(void)
+{
+    return smaller(larger(host_memory_bytes() / BYTES_PER_HANDSHAKE, HANDSHAKES_MIN), BACKLOG);
 }
 
 static err_t accept_one(handle_t listener)
 {
+    while (handshakes >= handshakes_max())
+        host_wait(&handshake_ended, DEADLINE_NEVER);
     struct connection *c = allocate(sizeof *c);
     err_t err = UNLOCKED(socket_accept(listener, DEADLINE_NEVER, &c->channel.socket, &c->accepted_from, NULL));
-    if (!err && unauthenticated < UNAUTHENTICATED_MAX && task_start(accepted_task, c) == E_OK)
-        unauthenticated++;
-    else
+    if (err || handshakes_with(c->accepted_from) >= HANDSHAKES_PER_ADDRESS || task_start(accepted_task, c) != E_OK) {
         destroy(c);
-    return err;
+        return err;
+    }
+    c->next = unauthenticated;
+    unauthenticated = c;
+    handshakes++;
+    return E_OK;
 }
 
 /* Starts over when the network server restarts. */
