@@ -1,4 +1,5 @@
 /* The servers of the nodes, and the scheduler. The handle of a server is the number of its node. */
+#include "../../../user/lib/control/private.h"
 #include "accounts/accounts.h"
 #include "accounts/role.h"
 #include "nodes/node_view.h"
@@ -95,6 +96,15 @@ err_t control_jobs_each(struct control *c, control_job_visit *visit, void *conte
     return E_OK;
 }
 
+/* The job has a task on each node. */
+err_t table_tasks_each(struct control *c, uint64_t job, control_task_visit *visit, void *context)
+{
+    for (uint32_t node = 1; node <= CLUSTER_NODES_MAX; node++)
+        if (world.nodes[node].exists)
+            visit(&(struct task_row){.node = node, .state = TASK_RUNNING}, context);
+    return E_OK;
+}
+
 struct node_set control_running_nodes(struct control *c, struct control_running_nodes *known, const struct job_row *job)
 {
     return service_nodes();
@@ -142,10 +152,23 @@ err_t process_signal(handle_t service, uint64_t deadline, int64_t which, uint32_
     return world.nodes[service].runs_account ? E_OK : E_NOT_FOUND;
 }
 
+/* Each node has two processes, on two pages. */
+err_t process_list(handle_t service, uint64_t deadline, uint64_t position, uint64_t *next_out, void *rows_out,
+                   uint32_t rows_room, uint32_t *rows_length_out)
+{
+    *(struct process_row *)rows_out =
+        (struct process_row){.id = PROCESS_ID(service, position + 1), .kind = PROCESS_SERVER};
+    *rows_length_out = position < 2 ? sizeof(struct process_row) : 0;
+    *next_out = position + 1;
+    return E_OK;
+}
+
 // clang-format off
 err_t cluster_node_service(handle_t s, uint64_t d, uint32_t node, const char *name, handle_t *out) { return reach(node, out); }
 err_t cluster_jobs_server(handle_t s, uint64_t d, uint32_t node, handle_t *out) { return reach(node, out); }
-err_t control_process_service(struct control *c, uint32_t node, handle_t *out) { return reach(node, out); }
+err_t os_spawn_service(uint64_t d, handle_t *out) { return reach(0, out); }
+err_t os_node_processes(handle_t s, uint64_t d, uint32_t node, handle_t *out) { return reach(node, out); }
+err_t jobs_stacks(handle_t s, uint64_t d, uint64_t job, bool all, handle_t a, handle_t *control, handle_t *report) { *report = s; return E_OK; }
 err_t node_processes(uint32_t node, handle_t *out) { return reach(node, out); }
 err_t node_stopped(handle_t s, uint64_t d, bool *stopped, bool *leaving) { *leaving = world.nodes[s].is_leaving; return E_OK; }
 err_t process_number(handle_t s, uint64_t d, uint64_t kernel_id, uint64_t *id) { *id = kernel_id + 100; return E_OK; }

@@ -7,7 +7,10 @@
 #include <base/sha256.h>
 #include <control/disk_health.h>
 #include <control/node.h>
+#include <control/processes.h>
+#include <control/stacks.h>
 #include <sched.h>
+#include <time.h>
 #include <wire/wire.h>
 
 static void sets_are_read_and_written(void)
@@ -92,6 +95,68 @@ static void a_silent_node_delays_no_other(void)
                                "  996  node 1               under 10 ms   3-64,66-999\n"
                                "    1  node 1               under 100 ms  65\n"
                                "    1  node 1               1 s or more   1000\n");
+}
+
+enum { SILENT_FIRST = 2, SILENT_COUNT = 200 };
+static _Atomic uint32_t silent_calls;
+
+/* The calls to the silent nodes return only once all of them are in flight, so they cost one timeout together. */
+static void stall_silent_nodes(uint32_t node)
+{
+    if (!world.nodes[node].is_silent)
+        return;
+    for (silent_calls++; silent_calls < SILENT_COUNT; world.now_ns += SECOND_NS / 1000)
+        nanosleep(&(struct timespec){.tv_nsec = 10000000}, NULL);
+}
+
+static void silence_many_nodes(void)
+{
+    world_begin(1000, 5);
+    for (uint32_t node = SILENT_FIRST; node < SILENT_FIRST + SILENT_COUNT; node++)
+        world.nodes[node].is_silent = true;
+    world.on_call = stall_silent_nodes;
+}
+
+static void expect_next_process(const struct process_row *row, void *seen)
+{
+    uint32_t *count = seen;
+    CHECK_EQUAL(row->id, PROCESS_ID(*count / 2 + 1, *count % 2 + 1));
+    ++*count;
+}
+
+static void expect_next_silence(uint32_t node, const struct cluster_node *member, void *seen)
+{
+    uint32_t *count = seen;
+    CHECK(node == *count / 2 + 1 && (world.nodes[node].is_silent || world.nodes[node].is_down));
+    *count += 2;
+}
+
+static void processes_are_listed_in_order_after_one_timeout(void)
+{
+    uint32_t seen = 0;
+    silence_many_nodes();
+    world.nodes[700].is_down = true;
+    const struct control_process_query query = {true, expect_next_process, expect_next_silence, &seen};
+    CHECK_EQUAL(control_processes_each(control(), &query), E_OK);
+    CHECK_EQUAL(seen, 2 * 1000);
+    CHECK_EQUAL(world.nodes[700].asked, 0);
+}
+
+static void stack_readers_start_after_one_timeout(void)
+{
+    struct control_stack_reader *readers;
+    uint32_t count;
+    silence_many_nodes();
+    CHECK_EQUAL(control_stack_readers_start(control(), &(struct job_row){0}, &(struct control_stack_query){0}, &readers,
+                                            &count),
+                E_OK);
+    CHECK_EQUAL(count, 1000);
+    for (uint32_t node = 1; node <= count; node++) {
+        const bool is_silent = world.nodes[node].is_silent;
+        CHECK_STRING(readers[node - 1].error, is_silent ? "the node does not answer" : "");
+        CHECK_EQUAL(readers[node - 1].report, is_silent ? 0 : node);
+    }
+    free(readers);
 }
 
 static int list_disks(int argc, char **argv)
@@ -220,6 +285,8 @@ int main(void)
     RUN_ALONE(nodes_are_grouped_only_for_people);
     RUN_ALONE(a_small_cluster_is_listed_in_full);
     RUN_ALONE(a_silent_node_delays_no_other);
+    RUN_ALONE(processes_are_listed_in_order_after_one_timeout);
+    RUN_ALONE(stack_readers_start_after_one_timeout);
     RUN_ALONE(disks_lines_and_holders_of_high_nodes_are_found);
     RUN_ALONE(status_groups_its_warnings);
     RUN_ALONE(a_reboot_heeds_high_voters_and_stores_and_asks_no_others);

@@ -3,6 +3,7 @@
 
 #include <abi/signal.h>
 #include <base/try.h>
+#include <base/vector.h>
 #include <control/nodes.h>
 #include <control/processes.h>
 #include <idl/process.h>
@@ -118,6 +119,58 @@ static err_t list_node(struct control *c, uint32_t node, const struct control_pr
     return err;
 }
 
+struct listing {
+    const struct cluster_node *member;
+    bool is_asked, servers, lacks_memory;
+    err_t err;
+    VECTOR(struct process_row) rows;
+};
+
+static void keep_row(const struct process_row *row, void *context)
+{
+    struct listing *listing = context;
+    struct process_row *kept = VECTOR_ADD(&listing->rows, realloc);
+    if (kept)
+        *kept = *row;
+    else
+        listing->lacks_memory = true;
+}
+
+static err_t ask_for_processes(struct control *c, uint32_t index, void *all)
+{
+    struct listing *listing = (struct listing *)all + index;
+    if (listing->is_asked)
+        listing->err = list_node(c, listing->member->node,
+                                 &(struct control_process_query){listing->servers, keep_row, NULL, listing});
+    if (listing->lacks_memory)
+        return control_fail(c, E_NO_MEMORY, "no memory for the list of the processes");
+    return E_OK;
+}
+
+/* Visits the rows in the order of the nodes. */
+static err_t list_members(struct control *c, const struct control_nodes *members, uint32_t self,
+                          const struct control_process_query *query)
+{
+    struct listing *all = calloc(members->count, sizeof *all);
+    uint32_t count = 0;
+    if (!all)
+        return control_fail(c, E_NO_MEMORY, "no memory for the list of the nodes");
+    for (const struct cluster_node *m = members->rows; m < members->rows + members->count; m++)
+        if (m->state != CONTROL_NODE_REMOVED)
+            all[count++] = (struct listing){
+                .member = m, .is_asked = m->state == CONTROL_NODE_UP || m->node == self, .servers = query->servers};
+    const err_t err = control_ask_each(c, count, ask_for_processes, all);
+    for (const struct listing *listing = all; listing < all + count; listing++) {
+        for (size_t i = 0; !err && i < listing->rows.count; i++)
+            query->visit(&listing->rows.at[i], query->context);
+        if (!err && (!listing->is_asked || listing->err))
+            query->silent(listing->member->node, listing->member, query->context);
+        free(listing->rows.at);
+    }
+    free(all);
+    return err;
+}
+
 err_t control_processes_each(struct control *c, const struct control_process_query *query)
 {
     struct control_nodes members = {0};
@@ -125,18 +178,15 @@ err_t control_processes_each(struct control *c, const struct control_process_que
     bool is_member = false;
     if (c->cluster && control_nodes_read(c->cluster, DEADLINE_NEVER, &members) == E_NO_MEMORY)
         return control_fail(c, E_NO_MEMORY, "no memory for the list of the nodes");
-    for (uint32_t i = 0; i < members.count; i++) {
-        const struct cluster_node *m = &members.rows[i];
-        if (m->state == CONTROL_NODE_REMOVED)
-            continue;
-        is_member |= m->node == self;
-        if ((m->state != CONTROL_NODE_UP && m->node != self) || list_node(c, m->node, query))
-            query->silent(m->node, m, query->context);
-    }
-    free(members.rows);
+    for (uint32_t i = 0; i < members.count; i++)
+        is_member |= members.rows[i].node == self && members.rows[i].state != CONTROL_NODE_REMOVED;
     err_t err = E_OK;
-    if (!is_member)
-        err = list_node(c, self, query);
+    if (members.count)
+        err = list_members(c, &members, self, query);
+    free(members.rows);
+    if (err || is_member)
+        return err;
+    err = list_node(c, self, query);
     if (err)
         query->silent(self, NULL, query->context);
     return err;

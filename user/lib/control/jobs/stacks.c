@@ -2,6 +2,7 @@
 
 #include "../private.h"
 
+#include <control/nodes.h>
 #include <control/processes.h>
 #include <idl/jobs.h>
 
@@ -38,13 +39,33 @@ static const char *refusal_text(struct control *c, uint32_t node, err_t err, cha
     return control_node_error_text(c, node, err, text);
 }
 
+struct starting {
+    uint64_t job;
+    const struct control_stack_query *query;
+    struct control_stack_reader *readers;
+    _Atomic bool has_started, was_denied;
+};
+
+static err_t ask_for_reader(struct control *c, uint32_t index, void *context)
+{
+    char text[CONTROL_TEXT_BYTES];
+    struct starting *s = context;
+    struct control_stack_reader *r = &s->readers[index];
+    const err_t err = start(c, s->job, s->query, r);
+    if (err)
+        strlcpy(r->error, refusal_text(c, r->node, err, text), sizeof r->error);
+    else
+        s->has_started = true;
+    if (err == E_NO_RIGHT)
+        s->was_denied = true;
+    return E_OK;
+}
+
 err_t control_stack_readers_start(struct control *c, const struct job_row *job, const struct control_stack_query *query,
                                   struct control_stack_reader **readers_out, uint32_t *count_out)
 {
-    char text[CONTROL_TEXT_BYTES];
     struct node_set nodes = {0};
-    bool has_started = false;
-    err_t err = table_tasks_each(c, job->id, add_node, &nodes);
+    const err_t err = table_tasks_each(c, job->id, add_node, &nodes);
     if (err && err != E_NOT_FOUND)
         return err;
     if (node_set_is_empty(&nodes))
@@ -54,16 +75,13 @@ err_t control_stack_readers_start(struct control *c, const struct job_row *job, 
         return control_fail(c, E_NO_MEMORY, "out of memory");
     *count_out = 0;
     EACH_NODE_OF (node, &nodes) {
-        struct control_stack_reader *r = *readers_out + (*count_out)++;
-        *r = (struct control_stack_reader){.node = node};
-        err = start(c, job->id, query, r);
-        if (err == E_NO_RIGHT && !has_started)
-            return control_fail(
-                c, err, "%s: only its owner or an admin, with all of the job's permissions, may read its stacks",
-                job->name);
-        if (err)
-            strlcpy(r->error, refusal_text(c, r->node, err, text), sizeof r->error);
-        has_started |= !err;
+        (*readers_out)[(*count_out)++] = (struct control_stack_reader){.node = node};
     }
+    struct starting s = {.job = job->id, .query = query, .readers = *readers_out};
+    (void)control_ask_each(c, *count_out, ask_for_reader, &s);
+    if (s.was_denied && !s.has_started)
+        return control_fail(c, E_NO_RIGHT,
+                            "%s: only its owner or an admin, with all of the job's permissions, may read its stacks",
+                            job->name);
     return E_OK;
 }

@@ -1,7 +1,9 @@
 /* sstat. Use is measured for a job on each node, so a step shows that of the whole job on the step's nodes. */
 #include "fields.h"
 
+#include <base/vector.h>
 #include <control/job_samples.h>
+#include <control/nodes.h>
 
 #define DEFAULT_FORMAT "JobID,MaxRSS,MaxRSSNode,AveRSS,AveCPU,NTasks"
 
@@ -16,29 +18,83 @@ struct use {
     uint32_t fullest_node;
 };
 
+/* What one node says about one task. */
+struct reading {
+    uint64_t job;
+    uint32_t rank, node;
+    err_t err;
+    uint64_t cpu_us, memory_bytes, peak_bytes;
+};
+
+struct readings {
+    struct node_set nodes; /* of the step */
+    VECTOR(struct reading) tasks;
+};
+
 static void add_task(const struct task_row *task, void *context)
 {
-    struct use *use = context;
-    struct slurm_row *row = &use->row;
+    struct readings *all = context;
+    if (task->state != TASK_RUNNING || !node_set_has(&all->nodes, task->node))
+        return;
+    struct reading *r = VECTOR_ADD(&all->tasks, realloc);
+    if (!r)
+        slurm_die("out of memory");
+    *r = (struct reading){.job = task->job, .rank = task->rank, .node = task->node};
+}
+
+static err_t take_reading(struct control *c, uint32_t index, void *all)
+{
+    struct reading *r = (struct reading *)all + index;
     struct usage_series series;
-    bool is_on_node = false;
+    r->err = control_samples_live(c, r->job, r->rank, r->node, &series);
+    if (!r->err) {
+        r->cpu_us = series.cpu_us;
+        r->memory_bytes = series.memory_bytes;
+        r->peak_bytes = series.peak_bytes;
+    } else if (r->err != E_NOT_FOUND) {
+        control_warn(c, "%s", c->error);
+    }
+    return E_OK;
+}
+
+static void print_error(void *unused, const char *text)
+{
+    slurm_error("%s", text);
+    has_failed = true;
+}
+
+static void add_reading(struct use *use, const struct reading *r)
+{
+    use->row.cpu_ms += r->cpu_us / 1000;
+    use->memory_bytes += r->memory_bytes;
+    if (r->peak_bytes >= use->row.peak_bytes) {
+        use->row.peak_bytes = r->peak_bytes;
+        use->fullest_node = r->node;
+    }
+}
+
+static struct use measure(const struct slurm_row *row)
+{
+    const uint64_t job = row->job->summary.row.id;
+    struct readings all = {0};
+    struct use use = {.row = *row};
+    struct control asker;
     for (uint32_t i = 0; i < row->node_count; i++)
-        is_on_node |= row->nodes[i] == task->node;
-    if (!is_on_node || task->state != TASK_RUNNING)
-        return;
-    const err_t err = control_samples_live(control(), task->job, task->rank, task->node, &series);
-    if (err && err != E_NOT_FOUND) {
-        slurm_error("%s", control()->error);
-        has_failed = true;
-    }
-    if (err)
-        return;
-    row->cpu_ms += series.cpu_us / 1000;
-    use->memory_bytes += series.memory_bytes;
-    if (series.peak_bytes >= row->peak_bytes) {
-        row->peak_bytes = series.peak_bytes;
-        use->fullest_node = task->node;
-    }
+        node_set_add(&all.nodes, row->nodes[i]);
+    if (row->job->is_array)
+        add_task(&(struct task_row){.job = job, .rank = row->rank, .node = row->nodes[0], .state = TASK_RUNNING}, &all);
+    else
+        slurm_check(control_tasks_each(control(), job, add_task, &all));
+    control_open(&asker, control()->cluster, control()->deadline);
+    asker.warn = print_error;
+    (void)control_ask_each(&asker, (uint32_t)all.tasks.count, take_reading, all.tasks.at);
+    control_close(&asker);
+    use.row.cpu_ms = use.row.peak_bytes = 0;
+    for (size_t i = 0; i < all.tasks.count; i++)
+        if (!all.tasks.at[i].err)
+            add_reading(&use, &all.tasks.at[i]);
+    free(all.tasks.at);
+    return use;
 }
 
 static const char *value_of(const struct report_field *field, const struct use *use)
@@ -55,13 +111,7 @@ static const char *value_of(const struct report_field *field, const struct use *
 
 static void print_line(const struct slurm_row *row)
 {
-    const uint64_t job = row->job->summary.row.id;
-    struct use use = {.row = *row};
-    use.row.cpu_ms = use.row.peak_bytes = 0;
-    if (row->job->is_array)
-        add_task(&(struct task_row){.job = job, .rank = row->rank, .node = row->nodes[0], .state = TASK_RUNNING}, &use);
-    else
-        slurm_check(control_tasks_each(control(), job, add_task, &use));
+    const struct use use = measure(row);
     for (size_t i = 0; i < report_format.count; i++)
         report_cell(&report_format, i, value_of(report_format.columns[i].field, &use));
     lines++;

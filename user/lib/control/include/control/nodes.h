@@ -32,10 +32,10 @@ const char *control_nodes_text(const struct node_set *set, char text[CONTROL_TEX
 /* Adds names, numbers and ranges such as 3-40, with commas between them. A range stands for the members in it. */
 err_t control_node_set_parse(struct control *c, const char *text, struct node_set *set);
 
-#define CONTROL_ASKERS_MAX 16u
+#define CONTROL_ASKERS_MAX 16u /* threads, while the nodes answer promptly */
 
 /* `c` belongs to the calling thread. Its warnings reach the caller of control_ask_each() one at a time. */
 typedef err_t control_question(struct control *c, uint32_t index, void *context);
-/* Calls `ask` for each index below `count`, on up to CONTROL_ASKERS_MAX threads, so that a silent node delays no other.
- * No call begins after one has failed. Returns the error of the lowest index that failed. */
+/* Calls `ask` for each index below `count`, on several threads, so that any number of silent nodes cost about one
+ * timeout. No call begins after one has failed. Returns the error of the lowest index that failed. */
 err_t control_ask_each(struct control *c, uint32_t count, control_question *ask, void *context);
