@@ -16,4 +16,4 @@ _Noreturn void os_thread_main(struct os_thread *thread);
 void os_thread_begin(void);
 
 /* Renews a TREE_RENEWED tree until its control handle is closed. */
-err_t renewal_add(handle_t control);
+err_t renewal_add(uint32_t node, handle_t control);

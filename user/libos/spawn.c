@@ -142,15 +142,16 @@ static struct launch_plan plan_for(const struct spawn *s, bool remote)
     return plan;
 }
 
-static err_t send_tree(const struct spawn *s, const struct launch_plan *plan, handle_t control)
+static err_t send_tree(const struct spawn *s, const struct launch_plan *plan, const struct spawned *spawned)
 {
+    const handle_t control = spawned->control;
     bool required = s->contained || s->leased || s->cpu_millis;
     if (!required && !plan->group)
         return E_OK;
     err_t err = control_tree(control, s->deadline, plan->tree_flags, plan->cpu_millis, plan->group, plan->session);
     if (err == E_BAD_SYSCALL && !required) /* a node that runs an older release */
         return E_OK;
-    return !err && (plan->tree_flags & TREE_RENEWED) ? renewal_add(control) : err;
+    return !err && (plan->tree_flags & TREE_RENEWED) ? renewal_add(PROCESS_ID_NODE(spawned->process_id), control) : err;
 }
 
 static err_t spawn_in_steps(const struct spawn *s, const struct launch_plan *plan, struct spawned *spawned)
@@ -163,7 +164,7 @@ static err_t spawn_in_steps(const struct spawn *s, const struct launch_plan *pla
     if (!err && s->memory_bytes)
         err = control_limits(spawned->control, s->deadline, s->memory_bytes, PRIORITY_NORMAL);
     if (!err)
-        err = send_tree(s, plan, spawned->control);
+        err = send_tree(s, plan, spawned);
     return err || s->held ? err : control_start(spawned->control, s->deadline);
 }
 
@@ -225,7 +226,7 @@ static err_t spawn_at_once(const struct spawn *s, struct launch_plan plan, struc
         return err;
     err = send_handles(s, spawned->control, given);
     if (!err && (plan.tree_flags & TREE_RENEWED))
-        err = renewal_add(spawned->control);
+        err = renewal_add(PROCESS_ID_NODE(spawned->process_id), spawned->control);
     return err || s->held ? err : control_start(spawned->control, s->deadline);
 }
 
