@@ -154,6 +154,19 @@ def test_every_file_system_treats_paths_as_linux_does(cluster, tmp_path, top):
         assert inside(cluster, f"{enter}sh -c '{script}; {renamed}'", "on 1").split() == ["one", "one", "/data/oracle"]
 
 
+def test_a_program_reads_shoals_libraries_from_its_own_node(cluster):
+    """A lock on a file of the boot image binds only those who reach the file on the same node."""
+    def meets_lock(path, node):
+        command = f"flock {path} on {node} --image box sh -c 'flock -n /shoal{path} echo free || echo held'"
+        return {"free": False, "held": True}[sh(cluster, command)]
+
+    assert meets_lock("/lib/mpi-alone.so", 1) and meets_lock("/bin/busybox", 2)
+    assert not meets_lock("/lib/mpi-alone.so", 2)
+    script = "cd /shoal/lib; pwd -P; cat ../tmp/beside-lib /shoal/lib/../tmp/beside-lib; ls mpi-alone.so"
+    sh(cluster, "echo caller >/tmp/beside-lib")
+    assert inside(cluster, script).split() == ["/shoal/lib", "caller", "caller", "mpi-alone.so"]
+
+
 def test_a_program_has_data_the_callers_files_and_shoals_commands(cluster):
     sh(cluster, "echo outside >/tmp/note; mkdir -p /data/project")
     assert inside(cluster, """

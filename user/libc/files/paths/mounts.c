@@ -8,6 +8,7 @@
  *   in an image (STARTUP_ROOT):
  *     a volume's target          its source in /data or /net (volumes.c), but for the stores of jobs and images
  *     /dev, /svc                 that node's name space
+ *     /shoal/lib                 that node's name space, as /lib, so that a job's ranks do not all read one node
  *     /tmp/.jobs, /shoal/PATH    the inherited name space, as /tmp/.jobs and /PATH
  *     anything else              the root
  *   otherwise:
@@ -34,6 +35,8 @@
 #define CONNECT_TRIES    100
 #define CONNECT_PAUSE_MS 50
 
+#define LIBRARIES "/lib" /* of the boot image */
+
 static handle_t data_server, local_names;
 
 /* ---- routing ---- */
@@ -54,6 +57,11 @@ static struct handle_info info_of(handle_t handle)
     struct handle_info info = {0};
     os_handle_info(handle, &info);
     return info;
+}
+
+static enum mount names_of_this_node(void)
+{
+    return info_of(libc_names()).remote ? LOCAL_NAMES : INHERITED_NAMES;
 }
 
 /* Shoal's own commands need these in every image. */
@@ -87,10 +95,12 @@ static bool look_up(const char *absolute, struct start *s)
         s->mount = PROC;
     } else if (IS_UNDER(path, MOUNT_SHARED_MEMORY) ||
                (in_image && (IS_UNDER(path, MOUNT_DEVICES) || IS_UNDER(path, MOUNT_SERVICES)))) {
-        s->mount = info_of(libc_names()).remote ? LOCAL_NAMES : INHERITED_NAMES;
+        s->mount = names_of_this_node();
     } else if (in_image && IS_UNDER(path, MOUNT_OUTSIDE)) {
         path += strlen(MOUNT_OUTSIDE);
         s->mount = mount_is_data(path) ? DATA : INHERITED_NAMES;
+        if (IS_UNDER(path, LIBRARIES))
+            s->mount = names_of_this_node();
         (void)find_in_net(path, s);
         s->path = *path ? path : "/";
     } else if (in_image && !IS_UNDER(path, MOUNT_JOBS)) {
