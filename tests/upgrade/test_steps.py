@@ -1,6 +1,7 @@
 """The steps of an allocation on nodes of a release and of this build. Run by `make test-upgrade`."""
 import concurrent.futures
 import pathlib
+import shlex
 import sys
 
 import pytest
@@ -24,6 +25,17 @@ def test_the_records_of_the_release_open(sh):
 @pytest.mark.parametrize("node", [OLD, NEW])
 def test_a_step_runs_on_both(sh, node):
     assert sh("srun -Q -O -N3 -n6 printenv SLURM_PROCID | sort | xargs", node) == "0 1 2 3 4 5\n"
+
+
+@pytest.mark.parametrize("node", [OLD, NEW])
+@pytest.mark.parametrize("launcher", ["srun -Q -O -N3 -n6", "run --mpi -n 6", "run --job --wait --mpi -n 6"])
+def test_ranks_on_both_pass_a_barrier(sh, node, launcher):
+    requests = "for request in 'init pmi_version=1' barrier_in finalize; do echo cmd=$request >&$PMI_FD; read a <&$PMI_FD; done"
+    sh(f"{launcher} sh -c {shlex.quote(requests + '; [ $a = cmd=finalize_ack ]')}", node)
+
+
+def test_each_task_reads_the_input(sh):
+    assert sh("echo one | srun -Q -N3 cat; echo two >/data/two; srun -Q -N3 -i /data/two cat", NEW) == "one\n" * 3 + "two\n" * 3
 
 
 @pytest.mark.parametrize("home, other", [(OLD, NEW), (NEW, OLD)])

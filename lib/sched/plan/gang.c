@@ -4,7 +4,9 @@
  * failed, or waits although it has already had the attempt that the others run. */
 #include "../private.h"
 
-#define GANG_MAX 1024u /* each rank keeps its row until the job finishes */
+#include <abi/cluster.h>
+
+#define GANG_WITHOUT_AGENTS_MAX 1024u /* each such rank holds a cluster session */
 
 struct gang {
     uint32_t attempt, failures; /* the highest of any rank */
@@ -30,13 +32,21 @@ static struct gang survey(const struct sched_job *job)
     return g;
 }
 
+/* All ranks of a job must meet in the same way, so this is decided before any starts. Rank 0 starts the agents on the
+ * other nodes. */
+bool gang_gets_agents(const struct sched *s, const struct sched_spec *spec)
+{
+    return spec->mpi && !spec->allocation && s->level >= LEVEL_STEP_AGENTS && spec->classes & CLUSTER_MAY_NODES;
+}
+
 bool gang_admits(const struct sched *s, const struct node_set *among, const struct sched_spec *spec,
                  char refusal[JOB_TEXT_MAX + 1])
 {
     struct sched_demand demand;
     uint32_t fit = 0;
-    if (spec->count > GANG_MAX) {
-        REFUSE(refusal, "an MPI job has at most %u ranks", GANG_MAX);
+    if (spec->count > GANG_WITHOUT_AGENTS_MAX && !spec->allocation && !gang_gets_agents(s, spec)) {
+        REFUSE(refusal, "an MPI job of over %u ranks needs a finalized upgrade and the permission `nodes`",
+               GANG_WITHOUT_AGENTS_MAX);
         return false;
     }
     sched_demand_begin(&demand, spec, among);
@@ -65,8 +75,10 @@ static void stop_all(struct sched *s, struct sched_job *job)
 
 void gang_review(struct sched *s, struct sched_job *job)
 {
-    struct gang g = survey(job);
-    if (job->stopped || (!job->failed && (!job->waiting || g.waiting_attempt < g.attempt)))
+    if (job->stopped || (!job->failed && !job->waiting))
+        return;
+    const struct gang g = survey(job);
+    if (!job->failed && g.waiting_attempt < g.attempt)
         return;
     stop_all(s, job);
     for (struct sched_task *task = job->tasks; task && !job->allocated; task = task->next) {
@@ -129,8 +141,11 @@ uint32_t gang_start(struct sched *s, struct sched_job *job, struct sched_demand 
         return job_pending(job);
     }
     struct ranking ranking = {.nodes = s->nodes, .demand = demand};
+    struct sched_task *next = job->tasks; /* the first whose rank is not lower */
     for (uint32_t rank = 0; rank < job->count; rank++) {
-        struct sched_task *task = task_find(job, rank);
+        struct sched_task *task = next && next->row.rank == rank ? next : NULL;
+        if (task)
+            next = task->next;
         if (task && task->row.state != TASK_WAITING)
             continue;
         uint32_t node = ranking_choose(s, &ranking, job);

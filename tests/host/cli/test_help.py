@@ -5,7 +5,7 @@ from pathlib import Path
 TOP = Path(__file__).resolve().parents[3]
 TABLE = re.compile(r"struct cli_option ([a-z]+)\w*_options\[\] = \{(.*?)\};", re.S)
 OPTION = re.compile(r"""CLI_(?:FLAG|TEXT|NUMBER|CALL)\((?:"([\w-]+)"|NULL),\s*(?:'(\w)'|0),""")
-WITHOUT_PAGE = {"blast", "task", "step"}  # a tool of the benchmarks; task-start and step-agent, which no user calls
+WITHOUT_PAGE = {"blast", "task", "step"}  # a tool of the benchmarks; task-start, step-agent and step-rank serve jobs
 
 
 def pages():

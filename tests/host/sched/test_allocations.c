@@ -1,6 +1,8 @@
 /* Exclusive nodes, allocations, the ids of an array's tasks, and tasks that run again after a loss. */
 #include "world.h"
 
+#include <abi/cluster.h>
+
 static void begin(void)
 {
     world_with_history();
@@ -53,8 +55,36 @@ static void test_rerun_lost_repeats_only_a_loss(void)
     CHECK_EQUAL(job(id).state, JOB_FAILED);
 }
 
+static void test_an_mpi_job_with_agents_can_fill_the_cluster(void)
+{
+    struct node_set nodes = {0};
+    for (uint32_t node = 1; node <= 100; node++)
+        node_set_add(&nodes, node);
+    begin();
+    world.cpus = 128;
+    world_use_nodes(&nodes);
+    world.classes = CLUSTER_MAY_NODES;
+    CHECK(!submit("mpi=yes;count=1025;cpu=1") && strstr(world.refusal, "needs a finalized upgrade"));
+    const uint64_t early = submit("name=early;mpi=yes;count=2;cpu=1");
+    s->level = LEVEL_STEP_AGENTS;
+    world.classes = 0;
+    CHECK(!submit("mpi=yes;count=1025;cpu=1") && strstr(world.refusal, "the permission `nodes`"));
+    world.classes = CLUSTER_MAY_NODES;
+    const uint64_t full = submit("mpi=yes;count=12798;cpu=1;restart=on-failure");
+    failover();
+    CHECK(!sched_find(s, early)->spec.has_agents && sched_find(s, full)->spec.has_agents);
+    CHECK_EQUAL(job(full).running, 12798);
+    exit_on(50, full, 1);
+    obey_stops();
+    pass_time(60000);
+    CHECK(job(full).running == 12798 && sched_find(s, full)->last_task->row.attempt == 2);
+    exit_all(full, 0);
+    CHECK_EQUAL(job(full).state, JOB_SUCCEEDED);
+}
+
 int main(void)
 {
+    test_an_mpi_job_with_agents_can_fill_the_cluster();
     test_an_exclusive_task_has_its_node_to_itself();
     test_an_allocation_gets_all_its_nodes_at_once();
     test_the_tasks_of_an_array_with_indices_have_ids();

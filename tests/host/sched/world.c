@@ -70,7 +70,8 @@ bool plan(void)
             snprintf(node->name, sizeof node->name, "n%u", position);
         s->cpu_features[n - 1] = world.cpu_features[n];
         node->scratch = world.scratch[n].mib ? world.scratch[n] : (struct sched_scratch){.mib = 3000};
-        sched_register(s, n, world.fences[n], 96 << 20, world.cpus ? world.cpus : 1);
+        const uint32_t cpus = world.cpus ? world.cpus : 1;
+        sched_register(s, n, world.fences[n], cpus * (96ull << 20), cpus);
     }
     if (sched_plan(s) == E_OK)
         return true;

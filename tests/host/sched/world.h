@@ -15,7 +15,7 @@ struct world {
     uint64_t fences[CLUSTER_NODES_MAX + 1]; /* 0: down */
     bool drained[CLUSTER_NODES_MAX + 1];
     struct sched_scratch scratch[CLUSTER_NODES_MAX + 1]; /* 0: 3000 MiB on disk */
-    uint32_t cpus;                                       /* of each node; 0: one */
+    uint32_t cpus;                                       /* of each node, with 96 MiB each; 0: one */
     uint32_t keys, commits, schedulers;
     uint32_t damaged, skipped; /* records that a test overwrote, and that the last load skipped */
     uint32_t fail_at;          /* the commit with this number reports an error */

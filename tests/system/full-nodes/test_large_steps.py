@@ -30,7 +30,7 @@ def alice(cluster, tmp_path_factory):
 
 
 def log_entries(cluster):
-    return json.loads(shell(cluster, "status --json"))["applied"]
+    return json.loads(shell(cluster, "raft --json"))["applied_index"]
 
 
 def test_ranks_exchange_keys_without_the_log_and_scancel_ends_them(cluster, alice):

@@ -1,5 +1,6 @@
 """`run --mpi`: ranks that speak PMI-1 from a shell script, and Debian's MPICH."""
 import json
+import re
 import subprocess
 from pathlib import Path
 
@@ -31,7 +32,9 @@ def ranks(cluster, flags, script):
 
 
 def assert_all_ended(cluster):
-    cluster.wait_until(lambda: "mpi" not in cluster.exec(1, "ps -a; keys .shoal-user/", HANG_S).text, "the ranks to end", HANG_S)
+    def is_left():
+        return re.search("mpi|step-", cluster.exec(1, "ps -a; keys .shoal-user/", HANG_S).text)
+    cluster.wait_until(lambda: not is_left(), "the ranks to end", HANG_S)
 
 
 def test_ranks_exchange_keys_and_learn_their_nodes(cluster):
@@ -55,12 +58,36 @@ def test_a_failed_rank_ends_the_others(cluster, failure, status, words):
     assert_all_ended(cluster)
 
 
-def test_the_keys_of_a_run_are_private_to_its_account(cluster, tmp_path_factory):
+@pytest.mark.parametrize(("failure", "statuses", "words"), [
+    ("begin; exit 7", {2: 7}, ""), ("begin; ask abort exitcode=5; sleep 1000", {2: 5}, "rank 2 aborted"),
+    ("begin; exit 0", {2: 1}, "rank 2 ended without MPI_Finalize"), ("exit 0", None, "rank 2 ended without MPI_Init")])
+def test_only_the_failed_rank_of_a_job_counts_as_failed(cluster, failure, statuses, words):
+    script = f"if [ $PMI_RANK = 2 ]; then {failure}; fi; begin; ring; sleep 1000"
+    assert ranks(cluster, "--job --wait --name failing -n 6", script).status
+    tasks = json.loads(cluster.exec(1, "job show --json failing", HANG_S).text)["tasks"]
+    assert not statuses or {task["rank"]: task["status"] for task in tasks if task["state"] == "failed"} == statuses, tasks
+    assert words in cluster.exec(1, "job logs failing", HANG_S).text
+    assert_all_ended(cluster)
+
+
+def test_the_ranks_of_a_job_hold_no_keys_and_fail_without_their_agent(cluster):
+    script = "begin; ring; put met$PMI_RANK $value; sleep 1000"
+    assert ranks(cluster, "--job --name waiting -n 6", script).status == 0
+    cluster.wait_until(lambda: cluster.exec(1, "keys met", HANG_S).text.count("met") == 6, "the ranks to meet", HANG_S)
+    assert "mpi" not in cluster.exec(1, "keys .shoal-user/", HANG_S).text
+    agents = re.findall(r"(?m)^ *(\d+\.\d+) .*step-agent", cluster.exec(1, "ps", HANG_S).text)
+    assert len(agents) == 3 and cluster.exec(1, f"kill -9 {agents[1]}; job wait waiting", HANG_S).status
+    assert "node 2: step-agent: killed by signal 9" in cluster.exec(1, "job logs waiting", HANG_S).text
+    assert_all_ended(cluster)
+
+
+def test_the_keys_of_a_job_without_agents_are_private_to_its_account(cluster, tmp_path_factory):
     alice, bob = (Visitor(cluster, tmp_path_factory.mktemp("visitor")) for _ in range(2))
     for name, visitor in (("alice", alice), ("bob", bob)):
         ok(cluster.ssh(1, f"access add-key {name} --role account", visitor.public))
     script = f"{LIBRARY}begin; ring; put ready 1; until get finish; do sleep 0.1; done >/dev/null 2>&1; ask finalize"
-    ok(alice(f"cat >rank.sh <<'END'\n{script}\nEND\nrun --job --name hers --mpi -n 2 sh rank.sh"))
+    ok(alice(f"cat >rank.sh <<'END'\n{script}\nEND\n"
+             "allow status read write locks sessions jobs -- run --job --name hers --mpi -n 2 sh rank.sh"))
     cluster.wait_until(lambda: cluster.exec(1, "get ready", HANG_S).status == 0, "the ranks to meet", HANG_S)
     try:
         [key] = [word for word in ok(alice("keys")).split() if word.endswith("/rank-1")]

@@ -52,7 +52,7 @@ def outcome(alice, job):
 
 
 def assert_all_ended(shell):
-    shell.until(lambda: not re.search("world|mpi|pmi|orted", shell("ps -a; keys .shoal-user/")), "the ranks to end")
+    shell.until(lambda: not re.search("world|mpi|pmi|orted|step-", shell("ps -a; keys .shoal-user/")), "the ranks to end")
 
 
 def test_a_finished_job_of_many_ranks_shows_all_its_nodes(shell):
@@ -84,6 +84,12 @@ def test_ranks_on_one_node_share_memory(alice, shape, way):
 
 def test_run_starts_two_programs_in_turn(shell, alice):
     assert ok(alice("run --mpi -n 6 --cpu 1 sh -c './world && ./world'")) == "6 ranks, 2 here, sum 15\n" * 2
+    assert_all_ended(shell)
+
+
+def test_a_job_starts_two_programs_in_turn(shell, alice):
+    output = ok(alice("run --job --wait --name twice --mpi -n 6 --cpu 1 sh -c './world && ./world' >&2; job logs twice"))
+    assert output.count("6 ranks, 2 here, sum 15\n") == 2
     assert_all_ended(shell)
 
 

@@ -1,9 +1,10 @@
 /* mpi-rank PROGRAM [ARG...]: one rank of `run --mpi`. It waits for the other ranks, starts the program, serves it PMI-1
  * or PMIx, and ends as the program does. Whoever started the ranks ends all of them when one fails.
  *
- * mpi-rank --on-demand PROGRAM [ARG...] is for `srun` below LEVEL_STEP_AGENTS, whose programs need not use MPI. The
- * rank joins the others only when its program begins to use PMI. SIGURG says that another rank has ended, so one that
- * needs it cannot finish. */
+ * mpi-rank --on-demand PROGRAM [ARG...] is for `srun`, whose programs need not use MPI. The rank joins the others only
+ * when its program begins to use PMI. SIGURG says that another rank has ended, so one that needs it cannot finish.
+ *
+ * Agents have taken its place from LEVEL_STEP_AGENTS on. It stays for earlier levels, and for jobs without agents. */
 #define _GNU_SOURCE
 #include "pmi.h"
 #include "pmix.h"

@@ -64,6 +64,7 @@ static const struct {
     {"sprio", sprio_run, "sprio [OPTION...]"},
     {"task-start", task_start_run, "task-start [OPTION...] -- PROGRAM [ARG...]"},
     {"step-agent", step_agent_run, "step-agent -- PROGRAM [ARG...]"},
+    {"step-rank", step_rank_run, "step-rank PROGRAM [ARG...]"},
     {"uname", uname_run, "uname [-asnrm]"},
     {"placements", jobs_run, "placements"},
 };

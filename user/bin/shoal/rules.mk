@@ -14,7 +14,7 @@ $(USER)/programs/bin/shoal.dir/user/bin/shoal/backup/archive.o: | $(THIRD)/xxhas
 
 # One program under the names of its commands; the bundle holds it once.
 SHOAL_COMMANDS := help nodes status raft ps kill top on run lock put get del keys log service reboot poweroff uname \
-  job placements allow txn watch sem barrier elect key upgrade backup restore events clock task-start step-agent \
+  job placements allow txn watch sem barrier elect key upgrade backup restore events clock task-start step-agent step-rank \
   sbatch srun salloc squeue sacct scancel sinfo scontrol sacctmgr sstat seff sprio
 define SHOAL_COMMAND
 $(BUILD)/root/bin/$(1): $(BUILD)/root/bin/shoal

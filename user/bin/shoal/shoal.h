@@ -117,7 +117,7 @@ err_t launch_run(struct launch *l, struct spawned *spawned);
 int run_while_key_exists(const char *key, char **words);
 
 /* jobs/ */
-command_run job_run, task_start_run, step_agent_run;
+command_run job_run, task_start_run, step_agent_run, step_rank_run;
 int kill_jobs(char **words);
 /* Waits until the node runs no task of any job. Returns an exit status. */
 int await_idle_node(uint32_t node);

@@ -161,6 +161,8 @@ int step_agent_run(int argc, char **argv)
         fcntl(LINK_UP_FD, F_SETFD, FD_CLOEXEC) != 0)
         return fail("only `srun` and `run --mpi` start this program"), STATUS_USAGE;
     await_plan();
+    const struct rank_source *source = member.details.is_of_job ? &job_ranks : &own_ranks;
+    ranks_init(source);
     children_start(argv + 2, NULL);
     steps_start_thread(receive_thread, NULL);
     steps_start_thread(send_thread, NULL);
@@ -170,7 +172,7 @@ int step_agent_run(int argc, char **argv)
         srun_adopt(&member.details, agent_plan(member.agent)->layout.ranks);
         prepare_files();
     }
-    ranks_start(argv + 2);
+    source->start(argv + 2);
     input_readers_begin();
     handle_events_until(ranks_have_ended);
     member_lock();

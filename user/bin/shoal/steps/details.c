@@ -10,7 +10,7 @@
         &(d)->world, &(d)->image, &(d)->files[0], &(d)->files[1], &(d)->files[2], &(d)->programs                       \
     }
 
-enum { IS_OF_SRUN = 1, JOINS_LAYER = 2, APPENDS = 4, HAS_SCRATCH = 8, HAS_TERMINAL = 16 };
+enum { IS_OF_SRUN = 1, JOINS_LAYER = 2, APPENDS = 4, HAS_SCRATCH = 8, HAS_TERMINAL = 16, IS_OF_JOB = 32 };
 
 static uint16_t flags_of(const struct step_details *d)
 {
@@ -25,6 +25,8 @@ static uint16_t flags_of(const struct step_details *d)
         flags |= HAS_SCRATCH;
     if (d->has_terminal)
         flags |= HAS_TERMINAL;
+    if (d->is_of_job)
+        flags |= IS_OF_JOB;
     return flags;
 }
 
@@ -70,6 +72,7 @@ bool details_decode(const struct agent_plan *plan, struct step_details *d)
                                .appends = flags & APPENDS,
                                .has_scratch = flags & HAS_SCRATCH,
                                .has_terminal = flags & HAS_TERMINAL,
+                               .is_of_job = flags & IS_OF_JOB,
                                .input = (enum step_input)input};
     d->label_width = wire_get_u32(&r);
     d->input_offset = wire_get_u64(&r);

@@ -7,15 +7,28 @@
 
 #include "member.h"
 
-#define PMI_FD 4
-
 /* The ranks' numbers and their progress in MPI. It exists also for ranks that get no PMI. */
 extern struct agent_world world;
 
+/* Who has the ranks' processes. */
+struct rank_source {
+    void (*start)(char **words); /* this and the next: without the lock */
+    void (*signal)(int number);
+    void (*stop)(uint32_t index, uint32_t status, const char *why);
+    /* The rank's end is final. True: other ranks that wait for it are the agents' to end. */
+    bool (*conclude)(uint32_t index, bool has_succeeded);
+};
+extern const struct rank_source own_ranks, job_ranks;
+
 /* ---- ranks.c ---- */
 
-/* Without the lock. It gives up when the step is killed, or a rank cannot be started. */
-void ranks_start(char **words);
+void ranks_init(const struct rank_source *source);
+/* For the source. The agent stays until each rank that it expects has ended, or has failed to start. */
+void ranks_expect(uint32_t index);
+bool ranks_is_expected(uint32_t index);
+void ranks_note_start(uint32_t index);
+void ranks_note_no_start(uint32_t index);
+void ranks_note_end(uint32_t index, const struct agent_end *end);
 /* Without the lock. */
 void ranks_signal(int number);
 /* All that were started have ended, and the root has been told. */
@@ -32,9 +45,9 @@ void ranks_set_relayed(uint32_t index, bool is_relayed);
 
 /* ---- pmi.c: the ranks' PMI-1 sockets ---- */
 
-/* Without the lock. It also listens for PMIx, and sets the variables that all ranks share. */
-void pmi_start(char **words);
-/* Without the lock. Returns the rank's end, which the caller closes, or -1 with errno. It sets the rank's variables. */
+/* Without the lock. It also listens for PMIx. */
+const struct mpi_world *pmi_start(char **words);
+/* Without the lock. Returns the rank's end, which the caller closes. */
 int pmi_open(uint32_t index);
 /* Serves what a rank that has ended had still sent, and closes its socket. */
 void pmi_close(uint32_t index);

@@ -107,7 +107,7 @@ static bool watch(int socket, uint32_t index)
     return epoll_ctl(pmi.events, EPOLL_CTL_ADD, socket, &(struct epoll_event){EPOLLIN, {.u32 = index}}) == 0;
 }
 
-void pmi_start(char **words)
+const struct mpi_world *pmi_start(char **words)
 {
     static struct mpi_world mpi;
     struct rlimit descriptors;
@@ -123,21 +123,18 @@ void pmi_start(char **words)
         !watch(pmi.listener, LISTENER))
         slurm_die("%s: cannot listen for PMIx: %s", slurm_own_node_name(), strerror(errno));
     pmix_prepare(&mpi, words);
-    if (!mpi_set_world_variables(&mpi, words))
-        slurm_die("cannot set the variables of MPI: %s", strerror(errno));
     steps_start_thread(serve_thread, NULL);
+    return &mpi;
 }
 
 int pmi_open(uint32_t index)
 {
     int ends[2];
-    if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) != 0)
-        return -1;
     member_lock();
+    if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) != 0 || !watch(ends[0], index))
+        slurm_die("%s: no PMI socket for rank %u: %s", slurm_own_node_name(), world.numbers.at[index], strerror(errno));
     pmi.all[index].socket = ends[0];
     member_unlock();
-    if (!watch(ends[0], index) || !mpi_set_rank_variables(world.numbers.at[index], ends[1], PMI_FD))
-        return -1;
     return ends[1];
 }
 

@@ -144,20 +144,17 @@ static void leave_late_readers(void)
 
 /* ---- running ---- */
 
-void root_start(const struct agent_layout *layout, const uint32_t *nodes, struct step_details details, char **words)
+void root_start_at(const struct agent_layout *layout, struct agent_site *sites, struct step_details details,
+                   char **words)
 {
     static const struct children_hooks hooks = {on_received, on_notified, on_drained};
     static const struct input_outlet outlet = {supply_input, end_input, leave_late_readers};
-    struct agent_plan plan = {.layout = *layout, .count = layout->positions};
-    plan.sites = resize(NULL, plan.count * sizeof *plan.sites);
-    for (uint32_t i = 0; i < plan.count; i++)
-        plan.sites[i] = steps_site(nodes[i]);
+    struct agent_plan plan = {.layout = *layout, .count = layout->positions, .sites = sites};
     details.root_node = slurm_own_node();
     details.has_terminal = has_terminal();
     details_encode(&details, &plan);
     member.details = details;
     member.agent = agent_new_root(&plan);
-    free(plan.sites);
     free(plan.details);
     root.lines[0].out = stdout;
     root.lines[1].out = stderr;
@@ -167,6 +164,15 @@ void root_start(const struct agent_layout *layout, const uint32_t *nodes, struct
     follow_job_control();
     if (details.input == STEP_INPUT_STREAM)
         input_source_start(&outlet);
+}
+
+void root_start(const struct agent_layout *layout, const uint32_t *nodes, struct step_details details, char **words)
+{
+    struct agent_site *sites = resize(NULL, layout->positions * sizeof *sites);
+    for (uint32_t i = 0; i < layout->positions; i++)
+        sites[i] = steps_site(nodes[i]);
+    root_start_at(layout, sites, details, words);
+    free(sites);
 }
 
 /* False: the standard output has failed. */

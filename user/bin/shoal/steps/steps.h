@@ -7,6 +7,7 @@
 #include "../slurm/slurm.h"
 
 #define STEP_AGENT_PROGRAM "/bin/step-agent"
+#define PMI_FD             4 /* in a rank */
 
 /* Who reads the root's standard input. */
 enum step_input {
@@ -19,6 +20,7 @@ enum step_input {
 /* What an agent needs beside its variables, its arguments and the layout. A text that is not given is NULL. */
 struct step_details {
     bool is_of_srun;      /* else the arguments are a rank's whole command */
+    bool is_of_job;       /* the ranks are the scheduler's tasks (job_link.h) */
     const char *world;    /* the name by which MPI knows the ranks; NULL: they get no PMI */
     const char *image;    /* the hash of the one in which the agents run */
     bool joins_layer;     /* the agent on the root's node does not share the root's writable layer */
@@ -54,6 +56,9 @@ const char *steps_world_name(const char *kind);
 /* Starts the agents, with this process's variables. `nodes` are by position. From now on this process passes the
  * signals of job control on, and stops with the ranks. The ranks end with it. */
 void root_start(const struct agent_layout *layout, const uint32_t *nodes, struct step_details details, char **words);
+/* The same, for nodes that the current allocation does not give. */
+void root_start_at(const struct agent_layout *layout, struct agent_site *sites, struct step_details details,
+                   char **words);
 /* Prints the ranks' output until there is another event. False, with errno: the output could not be written. */
 bool root_next(struct agent_event *event_out);
 /* For all ranks. A signal handler may call it. */

@@ -278,10 +278,10 @@ err_t table_summaries_each(struct control *c, control_summary_visit *visit, void
     }
 }
 
-err_t table_tasks_each(struct control *c, uint64_t job, control_task_visit *visit, void *context)
+err_t control_tasks_from(struct control *c, uint64_t job, uint32_t first, control_task_visit *visit, void *context)
 {
     struct task_row rows[SCHEDULER_TASKS_ROWS_MAX / sizeof(struct task_row)];
-    for (uint32_t rank = 0, bytes = sizeof rows; bytes == sizeof rows;) {
+    for (uint32_t rank = first, bytes = sizeof rows; bytes == sizeof rows;) {
         err_t err = SCHEDULER_CALL(c, task_versions, job, rank, rows, sizeof rows, &bytes);
         if (err == E_BAD_SYSCALL) /* a scheduler of release 0.2 */
             err = SCHEDULER_CALL(c, tasks, job, rank, rows, sizeof rows, &bytes);
@@ -291,6 +291,11 @@ err_t table_tasks_each(struct control *c, uint64_t job, control_task_visit *visi
             visit(&rows[i], context);
     }
     return E_OK;
+}
+
+err_t table_tasks_each(struct control *c, uint64_t job, control_task_visit *visit, void *context)
+{
+    return control_tasks_from(c, job, 0, visit, context);
 }
 
 err_t control_tasks_each(struct control *c, uint64_t job, control_task_visit *visit, void *context)

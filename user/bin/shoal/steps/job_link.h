@@ -1,0 +1,45 @@
+/* The ranks of `run --job --mpi` are the scheduler's tasks. The first process of each is step-rank, which asks its
+ * node's agent for PMI, starts the program, and ends as that does.
+ *
+ *  1. Rank 0 starts the root. That waits until all tasks run, and starts each node's agent within the task of the
+ *     node's lowest rank. So no program starts before every rank has a place.
+ *  2. A rank connects to a Unix socket whose abstract name is the world's. Both ends check the other's user.
+ *  3. A rank whose program fails ends at once. The scheduler stops the others, so only that rank counts as failed.
+ *  4. A rank whose program succeeds tells its agent, which accepts that or gives it a status and a reason. An accepted
+ *     rank stays until its agent has ended, since the agent may run within its task.
+ *  5. Only the root decides what the loss of an agent means. A rank without an agent waits to be stopped, because its
+ *     program's failure would be a mere consequence.
+ *
+ * Both ends are the same program on one node, so these messages are no released format. */
+#pragma once
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#define JOB_LINK_TEXT_BYTES 512u
+
+enum job_link_kind {
+    JOB_LINK_JOIN = 1,  /* from a rank; `number` is which */
+    JOB_LINK_WELCOME,   /* it carries the rank's PMI socket, and `number` is the port for PMIx */
+    JOB_LINK_SUCCEEDED, /* from a rank */
+    JOB_LINK_ACCEPTED,
+    JOB_LINK_STOP /* `number` is the rank's status */
+};
+
+struct job_link_message {
+    enum job_link_kind kind;
+    uint32_t number;
+    char text[JOB_LINK_TEXT_BYTES];
+};
+
+/* These three return a socket, or -1 with errno. A connection gives EACCES if its other end is another user's. */
+int job_link_listen(const char *world);
+int job_link_connect(const char *world);
+int job_link_accept(int listener);
+/* `descriptor` is -1 if none is passed. */
+void job_link_send(int link, const struct job_link_message *message, int descriptor);
+/* Blocks. False: the other end has gone. `descriptor_out` may be NULL. */
+bool job_link_receive(int link, struct job_link_message *message_out, int *descriptor_out);
+
+/* job_root.c. Runs the root for the task of rank 0, and returns an exit status. */
+int job_root_run(const char *world, char **words);
