@@ -198,7 +198,7 @@ static void end_programs(void)
 static uint64_t draw_duration(void)
 {
     const uint64_t timeouts[] = {PERMIT_TIME,           PERMIT_TIME + SECOND, SILENCE,      RPC_PATIENCE,
-                                 PERMIT_TIME + SILENCE, RECALL_PATIENCE,      lease_length, PATIENCE,
+                                 PERMIT_TIME + SILENCE, PATIENCE / 2,         lease_length, PATIENCE,
                                  PATIENCE + SILENCE,    3 * PATIENCE};
     if (!below(4))
         return below(8 * SECOND);

@@ -162,8 +162,9 @@ void power_on(uint32_t node)
     world.nodes[node].fs = allocate(sizeof(struct fs));
     fs_create(on(node));
     fs_init(on(node), number_of(node), world.nodes[node].domain);
-    if (world.stops_clocks)
-        on(node)->started_at -= world.nodes[node].paused_time;
+    if (world.stops_clocks) /* this task has the true time, and the node may still be paused */
+        on(node)->started_at = larger(true_now(), world.nodes[node].resumes_at) - world.nodes[node].paused_time;
+    on(node)->drives[0].added_at = on(node)->started_at;
     host_log(on(node), "power on");
     spawn(on(node), join_task);
 }

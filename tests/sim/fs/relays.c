@@ -146,7 +146,7 @@ static void stand_in_queue(struct fs *fs)
 {
     struct queue_places places = {0};
     EXPECT(queues_await_front(fs, &places, inodes[0]) && !at_front++);
-    pause_for(FRONT_TERM * 9 / 10); /* the last ones wait for longer than one request may */
+    pause_for(SECOND); /* the last ones wait for longer than one request may */
     at_front--;
     served++;
     queues_leave(fs, &places);

@@ -12,6 +12,8 @@ static uint64_t delay_of(uint32_t from, const struct envelope *e)
 {
     if (from == 2 && e->header.op == RPC_PERMIT && strips_terms)
         e->body->bytes = offsetof(struct permit_request, term);
+    if (e->node == 2 && e->header.op == RPC_RECALL_PERMITS && e->header.epoch == RECALL_PROBE && strips_terms)
+        return DEADLINE_NEVER; /* that release answers only after its commit */
     if (from == 2 && e->header.op >= RPC_READ && host_now() < stalled_until)
         return stalled_until - host_now();
     if (from == 2 && e->header.op == RPC_PERMIT && answer_delay && !delayed_call)
@@ -351,7 +353,7 @@ static void restart_awaits_slow_writer(void)
     begin_case(1);
     OK(write_file(on(1), "other", 0, text("x")));
     write_on(2, 0, "older");
-    stalled_until = host_now() + RECALL_PATIENCE;
+    stalled_until = host_now() + SILENCE;
     restart(1);
     OK(write_file(on(3), "other", 0, text("y")));
     pause_for(SECOND);
@@ -365,9 +367,7 @@ static void slow_writer_of_earlier_release_is_awaited(void)
     strips_terms = true;
     write_on(2, 0, "older");
     stalled_until = host_now() + PATIENCE * 3 / 4;
-    world.nodes[2].lacks_raft = true; /* that release answers no probe */
     const err_t err = opener_write(&openers[3], 0, text("new"), NO_ORIGIN);
-    world.nodes[2].lacks_raft = false;
     EXPECT(err == E_IO || (!err && !openers[2].file->commit_at));
     EXPECT(term_now() == FIRST_TERM);
     strips_terms = false;

@@ -299,7 +299,7 @@ static void arbiter_is_lost(bool returns_at_once)
 {
     begin_case();
     write_on(2, 0, "older");
-    stalled_until = host_now() + 2 * SILENCE;
+    stalled_until = host_now() + (returns_at_once ? SILENCE : 2 * SILENCE) - SECOND;
     power_off(1);
     if (returns_at_once)
         power_on(1);
@@ -335,11 +335,11 @@ static void writer_is_slow(uint64_t stall)
     begin_case();
     write_on(2, 0, "older");
     stalled_until = host_now() + stall;
-    world.nodes[2].lacks_raft = stall > RECALL_PATIENCE;
+    world.nodes[2].lacks_raft = stall > SILENCE;
     write_on(3, 0, "newer");
     world.nodes[2].lacks_raft = false;
     const err_t err = opener_sync(&openers[2]);
-    EXPECT(!err || (err == E_IO && stall > RECALL_PATIENCE));
+    EXPECT(!err || (err == E_IO && stall > SILENCE));
     end_case(text("newer"));
 }
 
@@ -422,6 +422,11 @@ void scenario_write_order(void)
     time_outlasts_earlier_write();
     pollers_leave_writes_buffered();
     recall_overtakes_permit();
+    pause_for(4 * PATIENCE); /* a table outlasts its last recall, until a later request has it tidied */
+    for (uint32_t node = 1; node <= NODES; node++) {
+        OK(write_file(on(node), "own", 0, text("x")));
+        OK(path_remove(on(node), "own", false));
+    }
     pause_for(SECOND); /* for the last closes to arrive */
     for (uint32_t node = 1; node <= NODES; node++)
         for (uint32_t i = 0; i < PERMIT_BUCKETS; i++)
@@ -429,7 +434,7 @@ void scenario_write_order(void)
     arbiter_is_lost(true);
     arbiter_is_lost(false);
     writer_is_lost();
-    writer_is_slow(RECALL_PATIENCE / 2);
+    writer_is_slow(SILENCE - SECOND / 2);
     writer_is_slow(PATIENCE * 3 / 4);
     call_needs_slow_writer(set_time);
     call_needs_slow_writer(describe_by_path);

@@ -44,6 +44,7 @@ struct fs {
     struct node_lease *lease;
     struct relay *relay;
     struct queues *queues;
+    struct probes *probes;
     struct registers *registers;
     struct held_leases *held;
     struct chunks *chunks;

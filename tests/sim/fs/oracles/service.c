@@ -1,9 +1,12 @@
 /* "A call fails only if its node cannot reach a majority", and the sentences about how long things take.
  *
  * A node is *in trouble* while it is off, paused, cut off from Raft or without a lease, or while more than one node
- * cannot serve it. These oracles count and report what they find. With --strict, it fails the seed. */
+ * cannot serve it. A node serves another if it runs, has good disks, can store its marks in Raft, and their link loses
+ * nothing. A node is *slowed* while it is in trouble, or could reach a majority only over a slow link. Its calls may
+ * then take long. These oracles count and report what they find. With --strict, it fails the seed. */
 #include "oracles.h"
 #include "quorum/lease.h"
+#include "store/store.h"
 
 #define LONGEST_WAIT    (15 * SECOND) /* "several seconds" */
 #define LONGEST_FAILURE (30 * SECOND)
@@ -15,7 +18,7 @@ static const char *const sentences[FINDINGS] = {
     "a call fails only if its node cannot reach a majority", "a write can wait for several seconds",
     "a call gives EIO after 20 to 30 seconds", "other writes are committed after about a second"};
 static uint32_t counts[FINDINGS];
-static uint64_t troubled_at[MACHINES_MAX + 1], paused_at[MACHINES_MAX + 1];
+static uint64_t troubled_at[MACHINES_MAX + 1], slowed_at[MACHINES_MAX + 1], paused_at[MACHINES_MAX + 1];
 
 static void note(enum finding finding, const struct fs *fs, uint64_t taken)
 {
@@ -38,24 +41,35 @@ static bool has_good_disks(uint32_t node)
         if (disk->broken || disk->stalled || disk->error_percent || disk->failing_reads || disk->bad_blocks.bytes)
             return false;
     }
+    EACH_DRIVE(drive, on(node))
+    {
+        if (drive->replica.store && drive->replica.store->state.doubt_count) /* it does not vote */
+            return false;
+    }
     return true;
 }
 
-static bool serves(uint32_t other, uint32_t node)
+static bool is_good(struct sim_link link, bool must_be_fast)
 {
-    const bool is_linked = !world.links[node][other].is_cut && !world.links[other][node].is_cut &&
-                           world.nodes[node].isolated == world.nodes[other].isolated;
-    return is_linked && is_running(other) && has_good_disks(other);
+    return !link.is_cut && !link.loss_percent && !world.loss_percent && !(must_be_fast && link.delay);
 }
 
-static bool is_in_trouble(uint32_t node)
+static bool serves(uint32_t other, uint32_t node, bool must_be_fast)
+{
+    const bool is_linked = is_good(world.links[node][other], must_be_fast) &&
+                           is_good(world.links[other][node], must_be_fast) &&
+                           world.nodes[node].isolated == world.nodes[other].isolated;
+    return is_linked && is_running(other) && has_good_disks(other) && !world.nodes[other].lacks_raft;
+}
+
+static bool lacks_majority(uint32_t node, bool must_be_fast)
 {
     const struct node *n = &world.nodes[node];
     uint32_t missing = 0;
     if (!is_running(node) || n->isolated || n->lacks_raft || !is_granted(n->fs->lease->grant.fence))
         return true;
     for (uint32_t other = 1; other <= world.count; other++)
-        if (!serves(other, node))
+        if (!serves(other, node, must_be_fast))
             missing++;
     return missing > (world.count >= 3 ? 1u : 0u) || world.delay_of || world.lost_object || world.may_lose_data;
 }
@@ -63,8 +77,10 @@ static bool is_in_trouble(uint32_t node)
 static void watch_nodes(void)
 {
     for (uint32_t node = 1; node <= world.count && world.count <= MACHINES_MAX; node++) {
-        if (is_in_trouble(node))
+        if (lacks_majority(node, false))
             troubled_at[node] = true_now();
+        if (lacks_majority(node, true))
+            slowed_at[node] = true_now();
         if (!is_running(node))
             paused_at[node] = true_now();
     }
@@ -91,9 +107,9 @@ void service_note_call(struct observed_call call, uint64_t since_at, err_t err, 
         note(NEEDLESS_FAILURE, call.fs, taken);
     if (err == E_IO && taken > LONGEST_FAILURE && paused_at[node] < call.begun_at && !may_wait)
         note(LATE_FAILURE, call.fs, taken);
-    if (!err && taken > LONGEST_WAIT && troubled_at[node] < call.begun_at && !may_wait)
+    if (!err && taken > LONGEST_WAIT && slowed_at[node] < call.begun_at && !may_wait)
         note(LONG_WAIT, call.fs, taken);
-    if (!counts[LATE_COMMIT] && has_late_commit(call.fs, true_now() - troubled_at[node]))
+    if (!counts[LATE_COMMIT] && has_late_commit(call.fs, true_now() - slowed_at[node]))
         note(LATE_COMMIT, call.fs, taken);
 }
 

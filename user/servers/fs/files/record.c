@@ -346,13 +346,14 @@ bool transaction_drop_spare(struct fs *fs, uint64_t id)
     return unused;
 }
 
-/* An error other than a conflict comes first. */
+/* A conflict comes first, since it makes the transaction fail whatever became of the other swaps. E_UNKNOWN: a
+ * register has been purged, or has had too many writers since. */
 static err_t first_error(const struct swap *swaps, size_t count)
 {
     err_t err = E_OK;
     for (size_t i = 0; i < count; i++)
-        if (swaps[i].err && (!err || err == E_CONFLICT))
-            err = swaps[i].err;
+        if (!err || swaps[i].err == E_CONFLICT)
+            err = swaps[i].is_undecided ? E_UNKNOWN : swaps[i].err;
     return err;
 }
 
@@ -416,13 +417,20 @@ static err_t replace_intents(struct fs *fs, struct value *const *intents, size_t
 }
 
 /* Whether a failed transaction can no longer commit. A swap that found a disk full may still take effect, unlike one
- * that conflicted. Since the server will report no success, it may then delete the record in any state before the
- * commit. */
+ * that conflicted, and an undecided one may have. Since the server will report no success, it may then delete the
+ * record in any state before the commit. A reader may have done so already. */
 static bool ensure_abort(struct fs *fs, const struct value *record, err_t err)
 {
-    if (err == E_FULL)
-        return register_swap(fs, record, NO_BYTES, HOUSEKEEPING, NULL) == E_OK;
-    return err == E_CONFLICT;
+    struct value *now;
+    if (err != E_FULL && err != E_UNKNOWN)
+        return err == E_CONFLICT;
+    if (register_swap(fs, record, NO_BYTES, HOUSEKEEPING, NULL) == E_OK)
+        return true;
+    if (register_read(fs, record->id, &now) != E_OK)
+        return false;
+    const bool was_deleted = state_of(now) == DELETED && now->history.version == record->history.version + 1;
+    value_drop(now);
+    return was_deleted;
 }
 
 err_t records_swap(struct fs *fs, struct slice writes, struct terms terms)
@@ -459,6 +467,8 @@ err_t records_swap(struct fs *fs, struct slice writes, struct terms terms)
     }
     value_drop(record);
     release(written);
+    if (err == E_UNKNOWN)
+        return aborted ? E_CONFLICT : E_IO;
     return err;
 }
 

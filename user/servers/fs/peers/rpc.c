@@ -1,6 +1,8 @@
 /* Matches replies to calls, and passes requests up. A call to this node bypasses the network. */
 #include "peers/rpc.h"
 
+#define PING_INTERVAL (SECOND / 2)
+
 struct peer *fs_peer(struct fs *fs, uint32_t node)
 {
     ASSERT(node <= UINT16_MAX);
@@ -42,12 +44,70 @@ void rpc_reply(struct fs *fs, struct envelope *request, err_t err, struct buffer
     rpc_send(fs, request);
 }
 
+uint64_t rpc_patience(struct fs *fs, uint32_t node)
+{
+    return smaller(larger(2 * fs_peer(fs, node)->round_trip, HEDGE_DELAY), RPC_PATIENCE / 2);
+}
+
+uint64_t rpc_quorum_patience(struct fs *fs, uint64_t id)
+{
+    const struct placement placement = roster_place(fs->roster, id);
+    uint64_t longest = 0, second = HEDGE_DELAY;
+    for (uint32_t i = 0; i < placement.count; i++) {
+        const uint64_t patience = rpc_patience(fs, placement.replicas[i].node);
+        second = larger(second, smaller(longest, patience));
+        longest = larger(longest, patience);
+    }
+    return second;
+}
+
+bool rpc_lags(struct fs *fs, uint32_t node, uint64_t id)
+{
+    return node_set_has(&fs->rpc->suspects, node) || rpc_patience(fs, node) > 2 * rpc_quorum_patience(fs, id);
+}
+
+bool rpc_is_silent(struct fs *fs, uint32_t node)
+{
+    const uint64_t since = fs_peer(fs, node)->silent_since;
+    return since && host_now() > since + 2 * PING_INTERVAL + rpc_patience(fs, node);
+}
+
+/* The other requests may wait for a third server. */
+static bool is_prompt(enum rpc_op op)
+{
+    return op == RPC_ROSTER || op == RPC_HAND_OVER || op == RPC_GET || op == RPC_READ_LEASED ||
+           (op >= RPC_READ && op <= RPC_ACCEPT_GROWTH);
+}
+
+static void note_call(struct peer *peer, const struct rpc_header *header)
+{
+    if (!peer->silent_since)
+        peer->silent_since = host_now();
+    if (is_prompt(header->op) && (!peer->timed_call || host_now() > peer->timed_at + RPC_PATIENCE)) {
+        peer->timed_call = header->call;
+        peer->timed_at = host_now();
+    }
+}
+
+/* The estimate falls faster than it rises, so that one pause is soon forgotten. */
+static void note_reply(struct peer *peer, uint64_t call)
+{
+    peer->silent_since = 0;
+    if (call != peer->timed_call)
+        return;
+    const uint64_t taken = smaller(host_now() - peer->timed_at, RPC_PATIENCE);
+    const uint64_t weight = taken < peer->round_trip ? 2 : 4;
+    peer->round_trip = (peer->round_trip * (weight - 1) + taken) / weight;
+    peer->timed_call = 0;
+}
+
 void rpc_start(struct fs *fs, struct call *call, struct event *answered, uint32_t node, struct rpc_header header,
                struct buffer *body)
 {
     header.call = fs_token(fs);
     *call = (struct call){fs->rpc->pending, answered, header.call, node, .pending = true, .err = E_TIMED_OUT};
     fs->rpc->pending = call;
+    note_call(fs_peer(fs, node), &header);
     rpc_notify(fs, node, header, body);
 }
 
@@ -56,6 +116,44 @@ err_t rpc_wait(struct call *call, uint64_t deadline)
     while (call->pending && host_now() < deadline)
         host_wait(call->answered, deadline);
     return call->err;
+}
+
+/* Every release answers an empty roster at once. */
+void rpc_ping(struct fs *fs, uint32_t node)
+{
+    const struct rpc_header header = {.op = RPC_ROSTER, .call = fs_token(fs)};
+    struct peer *peer = fs_peer(fs, node);
+    if (host_now() < peer->pinged_at + PING_INTERVAL)
+        return;
+    peer->pinged_at = host_now();
+    note_call(peer, &header);
+    rpc_notify(fs, node, header, NULL);
+}
+
+err_t rpc_wait_unless_silent(struct fs *fs, struct call *call)
+{
+    const uint64_t deadline = host_now() + RPC_PATIENCE;
+    (void)rpc_wait(call, host_now() + HEDGE_DELAY);
+    while (call->pending && host_now() < deadline) {
+        rpc_ping(fs, call->node);
+        (void)rpc_wait(call, smaller(deadline, host_now() + rpc_patience(fs, call->node)));
+        if (rpc_is_silent(fs, call->node))
+            break;
+    }
+    if (call->pending)
+        node_set_add(&fs->rpc->suspects, call->node);
+    return call->err;
+}
+
+void rpc_repeat(struct fs *fs, struct call *call, struct rpc_header header, struct buffer *body)
+{
+    if (call->pending) {
+        header.call = call->id;
+        rpc_notify(fs, call->node, header, body);
+    } else {
+        rpc_end(fs, call);
+        rpc_start(fs, call, call->answered, call->node, header, body);
+    }
 }
 
 static void complete(struct fs *fs, uint64_t id, err_t err, const struct envelope *reply)
@@ -121,6 +219,7 @@ static void exchange_rosters(struct fs *fs, const struct envelope *reply)
 static void receive_reply(struct fs *fs, struct envelope *reply)
 {
     err_t err = reply->header.version == PROTOCOL_VERSION ? reply->header.err : E_NOT_SUPPORTED;
+    note_reply(fs_peer(fs, reply->node), reply->header.call);
     if (err == E_STALE_FENCE)
         exchange_rosters(fs, reply);
     if (reply->header.store) {
@@ -134,8 +233,6 @@ static void receive_reply(struct fs *fs, struct envelope *reply)
 
 void rpc_receive(struct fs *fs, struct envelope *envelope)
 {
-    struct peer *peer = fs_peer(fs, envelope->node);
-    peer->silent_since = peer->unreached_since = 0;
     if (envelope->header.op == RPC_REPORT || envelope->header.op == RPC_ROSTER || envelope->header.op == RPC_SWEEP)
         roster_learn(fs, buffer_slice(envelope->body), !fs->roster);
     if (envelope->header.op == RPC_REPLY)

@@ -1,13 +1,15 @@
 /* Calls to file servers. Only the functions with `wait` in their names block.
- *   - A request is sent once. After a time-out or E_UNREACHABLE it may still have been served.
+ *   - A request is sent once, except by rpc_repeat. After a time-out or E_UNREACHABLE it may still have been served.
  *   - A reply is matched by the call's id. One that comes after rpc_cancel or rpc_end is dropped.
- *   - A replica that rejects an epoch exchanges rosters with the caller, so both end up with the newer one. */
+ *   - A replica that rejects an epoch exchanges rosters with the caller, so both end up with the newer one.
+ *   - One call at a time to each node is timed. The *patience* with that node follows those round trips.
+ *   - A node is *silent* from the first call after its last reply. */
 #pragma once
 
 #include "peers/roster.h"
 
 #define RPC_PATIENCE (5 * SECOND)
-#define HEDGE_DELAY  (300 * MILLISECOND) /* after which a read asks another replica */
+#define HEDGE_DELAY  (300 * MILLISECOND) /* the least patience, after which a read asks another replica */
 
 struct envelope {
     struct envelope *next;
@@ -37,9 +39,12 @@ struct call {
 
 /* What a server remembers about another node. */
 struct peer {
-    uint64_t silent_since;    /* when a request for a permit first failed, or 0 */
-    uint64_t unreached_since; /* when a recall first failed also around its links, or 0 */
-    uint64_t awaited_until;   /* for kept_states_broadcast; 0: it has answered */
+    uint64_t round_trip; /* smoothed */
+    uint64_t timed_call, timed_at;
+    uint64_t silent_since, pinged_at;      /* the first is 0 after a reply */
+    uint64_t doubted_since, doubted_until; /* see quorum/probes.h */
+    bool has_failed_probe;                 /* so it is of a later release than 0.7 */
+    uint64_t awaited_until;                /* for kept_states_broadcast; 0: it has answered */
     uint64_t crowding_told_at;
 };
 
@@ -67,9 +72,22 @@ void rpc_peer_failed(struct fs *fs, uint32_t node);
 bool rpc_is_suspect(const struct fs *fs, const struct member *member);
 void rpc_set_suspect(struct fs *fs, uint64_t store, bool is_suspect);
 
+/* How long a request that waits for nobody else may take, before it is worth going on without that node. */
+uint64_t rpc_patience(struct fs *fs, uint32_t node);
+uint64_t rpc_quorum_patience(struct fs *fs, uint64_t id); /* with all replicas of the object but the slowest */
+/* Whether the node is a suspect, or much slower than that quorum. Work that another can do then passes it over. */
+bool rpc_lags(struct fs *fs, uint32_t node, uint64_t id);
+/* Whether the node has been silent for much longer than the patience with it. */
+bool rpc_is_silent(struct fs *fs, uint32_t node);
+void rpc_ping(struct fs *fs, uint32_t node); /* lets it end its silence */
+
 void rpc_start(struct fs *fs, struct call *call, struct event *answered, uint32_t node, struct rpc_header header,
                struct buffer *body);
 err_t rpc_wait(struct call *call, uint64_t deadline);
+/* For a request that may wait for others. It ends early if the node falls silent, which then becomes a suspect. */
+err_t rpc_wait_unless_silent(struct fs *fs, struct call *call);
+/* Sends the request again, which must do no harm. The reply to either ends the call. */
+void rpc_repeat(struct fs *fs, struct call *call, struct rpc_header header, struct buffer *body);
 void rpc_cancel(struct fs *fs, const struct call *call); /* keeps a reply that has come */
 void rpc_end(struct fs *fs, struct call *call);
 void rpc_notify(struct fs *fs, uint32_t node, struct rpc_header header, struct buffer *body);

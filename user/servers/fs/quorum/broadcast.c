@@ -86,6 +86,10 @@ void broadcast_through_forwarders(struct broadcast *b)
         return;
     struct node_set left = b->unanswered;
     node_set_remove(&left, b->fs->node);
+    EACH_NODE_OF (node, &b->unanswered) {
+        if (rpc_is_silent(b->fs, node))
+            node_set_remove(&left, node);
+    }
     EACH_NODE_OF (forwarder, &left) {
         struct node_set group = {0};
         for (uint32_t node = forwarder + 1; node % GROUP_NODES; node++)

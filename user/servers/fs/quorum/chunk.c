@@ -66,9 +66,13 @@ static void restart_put(struct fanout *put)
 static err_t finish_put(struct fanout *put)
 {
     struct retry retry = retry_for(PATIENCE);
-    err_t err;
-    for (err = fanout_wait_quorum(put); err == E_AGAIN && retry_again(&retry); err = fanout_wait_quorum(put))
+    err_t err = fanout_wait_quorum(put);
+    put->fs->chunks->stuck_uploads++;
+    while (err == E_AGAIN && retry_again(&retry)) {
         restart_put(put);
+        err = fanout_wait_quorum(put);
+    }
+    put->fs->chunks->stuck_uploads--;
     if (err)
         return err == E_AGAIN ? E_IO : err;
     fanout_wait_responsive(put, host_now() + STRAGGLER_PATIENCE);
@@ -182,7 +186,7 @@ static err_t try_fetch(struct fanout *get, bool repairs, struct buffer **chunk)
 {
     *chunk = NULL;
     for (bool asked = get->sent != 0; !*chunk && (asked || fanout_send_next(get)); asked = false) {
-        uint64_t deadline = host_now() + (get->sent == fanout_all(get) ? RPC_PATIENCE : HEDGE_DELAY);
+        uint64_t deadline = host_now() + (get->sent == fanout_all(get) ? RPC_PATIENCE : fanout_patience(get));
         for (*chunk = good_reply(get); !*chunk && fanout_wait(get, deadline); *chunk = good_reply(get))
             continue;
     }

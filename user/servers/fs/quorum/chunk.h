@@ -10,6 +10,7 @@
 #define CACHED_CHUNKS 24u
 
 struct chunks {
+    uint32_t stuck_uploads;              /* that have not found a quorum at once */
     struct buffer *cache[CACHED_CHUNKS]; /* most recently used first */
     uint32_t uploading, extra_uploads;   /* in flight; that may be, beyond the least */
     struct array prefetched;             /* struct fanout *, the oldest first */

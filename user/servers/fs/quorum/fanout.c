@@ -31,11 +31,14 @@ static bool suspect(const struct fanout *f, uint32_t replica)
     return rpc_is_suspect(f->fs, &f->placement.replicas[replica]);
 }
 
-/* Peers are ordered by node number, starting after this node, so that concurrent requests share a connection. */
+/* Equally fast peers are ordered by node number, starting after this node, so that concurrent requests share a
+ * connection. */
 static uint64_t distance(const struct fanout *f, uint32_t replica)
 {
-    uint64_t joining = !(f->placement.config.current >> replica & 1);
-    return (uint64_t)suspect(f, replica) << 33 | joining << 32 | (f->placement.replicas[replica].node - f->fs->node);
+    const uint32_t node = f->placement.replicas[replica].node;
+    const uint64_t joining = !(f->placement.config.current >> replica & 1);
+    const uint64_t slowness = (rpc_patience(f->fs, node) - 1) / HEDGE_DELAY;
+    return (uint64_t)suspect(f, replica) << 49 | joining << 48 | slowness << 32 | (node - f->fs->node);
 }
 
 bool fanout_send_next(struct fanout *f)
@@ -62,6 +65,25 @@ uint32_t fanout_with(const struct fanout *f, err_t err)
 uint32_t fanout_pending(const struct fanout *f)
 {
     return fanout_with(f, E_TIMED_OUT);
+}
+
+uint32_t fanout_expected(const struct fanout *f)
+{
+    uint32_t replicas = 0;
+    for (uint32_t i = 0; i < f->placement.count; i++)
+        if (f->calls[i].pending && !suspect(f, i))
+            replicas |= 1u << i;
+    return replicas;
+}
+
+uint64_t fanout_patience(const struct fanout *f)
+{
+    const uint32_t expected = fanout_expected(f);
+    uint64_t patience = HEDGE_DELAY;
+    for (uint32_t i = 0; i < f->placement.count; i++)
+        if (expected >> i & 1)
+            patience = larger(patience, rpc_patience(f->fs, f->calls[i].node));
+    return patience;
 }
 
 bool fanout_wait(struct fanout *f, uint64_t deadline)
@@ -102,7 +124,7 @@ err_t fanout_wait_quorum(struct fanout *f)
         if (!paxos_is_quorum(config, good | fanout_pending(f)))
             break;
         if (fanout_with(f, E_CONFLICT) || fanout_with(f, E_STALE_FENCE)) /* a retry may not need the silent one */
-            deadline = smaller(deadline, host_now() + HEDGE_DELAY);
+            deadline = smaller(deadline, fanout_expected(f) ? host_now() + fanout_patience(f) : 0);
     } while (fanout_wait(f, deadline));
     return fanout_with(f, E_FULL) && !fanout_with(f, E_CONFLICT) ? E_FULL : E_AGAIN;
 }

@@ -26,7 +26,7 @@ static err_t ask(struct fs *fs, uint32_t node, const struct value *value)
     const struct handover request = {value->ballot, value->history.version};
     struct buffer *body = buffer_join(SLICE_OF(request), NO_BYTES);
     rpc_start(fs, &call, &answered, node, (struct rpc_header){.op = RPC_HAND_OVER, .object = value->id}, body);
-    const err_t err = rpc_wait(&call, host_now() + HEDGE_DELAY);
+    const err_t err = rpc_wait(&call, host_now() + rpc_patience(fs, node));
     rpc_end(fs, &call);
     buffer_drop(body);
     if (err == E_TIMED_OUT)

@@ -1,8 +1,9 @@
 #include "quorum/queues.h"
 #include "quorum/handover.h"
 
-#define WAIT_LIMIT  (RPC_PATIENCE / 2) /* of one request */
-#define KEEPER_TICK (SECOND / 4)
+#define WAIT_LIMIT    (RPC_PATIENCE / 2) /* of one request */
+#define CHANGE_PHASES 5u                 /* that a change takes, each within the patience with a replica */
+#define KEEPER_TICK   (SECOND / 4)
 
 _Static_assert(WAIT_LIMIT + 2 * KEEPER_TICK < RPC_PATIENCE, "a keeper answers in time");
 
@@ -22,19 +23,19 @@ struct kept_queue {
 
 /* ---- the caller ---- */
 
-static err_t ask(struct fs *fs, uint32_t keeper, uint64_t id, struct queue_places *places)
+static err_t ask(struct fs *fs, uint32_t keeper, uint64_t id, uint64_t term, struct queue_places *places)
 {
     struct call call;
     struct event answered = {0};
-    rpc_start(fs, &call, &answered, keeper, (struct rpc_header){.op = RPC_QUEUE, .object = id}, NULL);
-    const err_t err = rpc_wait(&call, host_now() + RPC_PATIENCE);
+    struct buffer *body = buffer_join(SLICE_OF(term), NO_BYTES);
+    rpc_start(fs, &call, &answered, keeper, (struct rpc_header){.op = RPC_QUEUE, .object = id}, body);
+    buffer_drop(body);
+    const err_t err = rpc_wait_unless_silent(fs, &call);
     const struct place place = {id, host_now() + FRONT_TERM, call.id, keeper};
     if (!err) {
         array_add(&places->held, SLICE_OF(place));
         ids_set(&fs->queues->fronts, id, true);
     }
-    if (err == E_TIMED_OUT)
-        node_set_add(&fs->rpc->suspects, keeper);
     rpc_end(fs, &call);
     return err;
 }
@@ -73,26 +74,26 @@ bool queues_await_front(struct fs *fs, struct queue_places *places, uint64_t id)
     for (uint32_t i = 0; i < placement.count; i++) {
         const uint32_t keeper = placement.replicas[i].node;
         err_t err = E_AGAIN;
-        while (err == E_AGAIN && !node_set_has(&fs->rpc->suspects, keeper))
-            err = ask(fs, keeper, id, places);
+        while (err == E_AGAIN && !rpc_lags(fs, keeper, id))
+            err = ask(fs, keeper, id, CHANGE_PHASES * rpc_quorum_patience(fs, id), places);
         if (!err)
             return true;
     }
     return false;
 }
 
-/* Blocks. Without the promise, only a read tells that. It costs less than a prepare phase in vain. */
-static bool is_stale(struct fs *fs, const struct value *value)
+/* Blocks. E_CONFLICT: the value is stale. Without the promise only a read tells that, and it costs less than a prepare
+ * phase in vain. */
+static err_t check_current(struct fs *fs, const struct value *value)
 {
     struct value *newest = register_cached(fs, value->id);
     if (!newest || !newest->promised) {
         value_drop(newest);
-        if (register_read(fs, value->id, &newest) != E_OK)
-            return false;
+        TRY(register_read(fs, value->id, &newest));
     }
-    const bool is_replaced = !value_same(newest, value);
+    const bool is_current = value_same(newest, value);
     value_drop(newest);
-    return is_replaced;
+    return is_current ? E_OK : E_CONFLICT;
 }
 
 err_t queues_admit(struct fs *fs, struct queue_places *places, const struct value *value)
@@ -103,20 +104,30 @@ err_t queues_admit(struct fs *fs, struct queue_places *places, const struct valu
             return rival;
     }
     (void)queues_await_front(fs, places, value->id);
-    for (struct retry retry = retry_for(HEDGE_DELAY);;) { /* for a change that another server has begun */
+    for (struct retry retry = retry_for(rpc_patience(fs, value_writer(value)));
+         ;) { /* for a change that another server has begun */
         struct value *cached = register_cached(fs, value->id);
         if (cached)
             cached->is_wanted = false;
         value_drop(cached);
         const err_t rival = handover_request(fs, value);
-        if (rival == E_CONFLICT || is_stale(fs, value))
-            return E_CONFLICT;
+        if (rival == E_CONFLICT)
+            return rival;
+        TRY(check_current(fs, value));
         if (!rival || !retry_again(&retry))
             return E_OK;
     }
 }
 
 /* ---- the keeper ---- */
+
+/* For a request that waits, or NULL. Release 0.7 sends no time. */
+static void shorten_term(struct kept_queue *q, const struct envelope *request)
+{
+    uint64_t term;
+    if (request && slice_get(buffer_slice(request->body), &term, sizeof term))
+        q->front_until = smaller(q->front_until, host_now() + smaller(term, FRONT_TERM));
+}
 
 static void advance(struct fs *fs, struct kept_queue *q)
 {
@@ -131,6 +142,7 @@ static void advance(struct fs *fs, struct kept_queue *q)
             q->front = request->node;
             q->front_call = request->header.call;
             q->front_until = host_now() + FRONT_TERM;
+            shorten_term(q, q->older.first ? q->older.first : q->newer.first);
         }
         rpc_reply(fs, request, q->front ? E_OK : E_AGAIN, NULL);
     }
@@ -181,6 +193,7 @@ void queues_serve(struct fs *fs, struct envelope *request)
     struct kept_queue *q = find_queue(fs, request->header.object);
     node_set_remove(&fs->rpc->suspects, request->node);
     if (request->header.call) {
+        shorten_term(q, request);
         queue_push(&q->newer, request);
     } else {
         if (slices_equal(buffer_slice(request->body), SLICE_OF(q->front_call)))

@@ -1,8 +1,10 @@
 /* The servers that want to change one register queue for it. If they tried at random times, each would overtake the
  * others' ballots, and among dozens none would finish.
  *
- * 1. The queue is on the first of the register's replicas that answers, its *keeper*, and only in memory.
- * 2. One server at a time is at the *front*, until it leaves or for FRONT_TERM. Its tasks share that place.
+ * 1. The queue is on the first of the register's replicas that does not lag, its *keeper*, and only in memory.
+ * 2. One server at a time is at the *front*, until it leaves or for FRONT_TERM. Its tasks share that place. Each
+ * request says how long a change may take by its server's round trips, and waits no longer for one front. So a slow
+ * server is passed over while fast ones want the register.
  * 3. A register's last writer need not queue until another server has asked it for its promise (handover.c).
  * 4. An operation takes its places in the order of the registers' ids, so two operations never wait for each other.
  * 5. The keeper turns a request away before the caller would take it for silent. The caller then queues again.

@@ -24,6 +24,7 @@
 struct claim {
     struct claim *next;
     uint64_t id;
+    bool lacks_quorum;
 };
 
 /* The versions that a batch stores. */
@@ -43,7 +44,8 @@ struct proposal {
     struct paxos_change change;
     struct terms terms;
     struct versioning versioning;
-    bool unused_id, has_missed_cut, was_outbid;
+    bool unused_id, has_missed_cut;
+    bool was_outbid;          /* in its last phase, among a quorum that answers */
     bool follows;             /* another one in its batch */
     uint32_t sent;            /* accepts of the new value that a replica may have taken */
     struct paxos_ballot only; /* as in struct swap */
@@ -141,7 +143,10 @@ static void begin_phase(struct proposal *p, enum phase phase, enum rpc_op op, st
 
 static void end_phase(struct proposal *p)
 {
-    p->was_outbid = fanout_with(&p->requests, E_CONFLICT) != 0;
+    const struct fanout *f = &p->requests;
+    const uint32_t granted = fanout_with(f, E_OK), rejected = fanout_with(f, E_CONFLICT);
+    p->was_outbid = rejected && !paxos_is_quorum(f->placement.config, granted) &&
+                    paxos_is_quorum(f->placement.config, granted | rejected | fanout_expected(f));
     fanout_end(&p->requests);
     p->phase = PHASE_NONE;
 }
@@ -189,7 +194,7 @@ static err_t await_votes(struct proposal *p)
 static bool all_rejected(struct fanout *f)
 {
     if (fanout_with(f, E_CONFLICT) && (fanout_with(f, E_CONFLICT) | fanout_pending(f)) == fanout_all(f))
-        fanout_wait_responsive(f, host_now() + HEDGE_DELAY);
+        fanout_wait_responsive(f, host_now() + fanout_patience(f));
     return fanout_with(f, E_CONFLICT) == fanout_all(f);
 }
 
@@ -297,6 +302,12 @@ bool register_is_claimed(struct fs *fs, uint64_t id)
     return *find_claim(fs, id) != NULL;
 }
 
+bool register_lacks_quorum(struct fs *fs, uint64_t id)
+{
+    const struct claim *claim = *find_claim(fs, id);
+    return claim && claim->lacks_quorum;
+}
+
 static err_t check_lease(const struct proposal *p, bool always, uint64_t deadline)
 {
     uint32_t lease = p->terms.lease;
@@ -306,14 +317,12 @@ static err_t check_lease(const struct proposal *p, bool always, uint64_t deadlin
 }
 
 /* All or none, so that two batches cannot wait for each other. Blocks. */
-static bool claim_all(struct fs *fs, struct proposal *batch, size_t count, uint64_t deadline)
+static void claim_all(struct fs *fs, struct proposal *batch, size_t count)
 {
     for (size_t i = 0; i < count;) {
         if (!register_is_claimed(fs, batch[i++].id))
             continue;
-        if (host_now() >= deadline)
-            return false;
-        host_wait(&fs->registers->unclaimed, deadline);
+        host_wait(&fs->registers->unclaimed, DEADLINE_NEVER);
         i = 0;
     }
     for (struct proposal *p = batch; p < batch + count; p++) {
@@ -322,7 +331,6 @@ static bool claim_all(struct fs *fs, struct proposal *batch, size_t count, uint6
         p->claim.id = p->id;
         *link = &p->claim;
     }
-    return true;
 }
 
 /* Blocks. Returns whether a proposal needs another round. */
@@ -347,12 +355,29 @@ static bool changes_foreign_value(const struct proposal *p)
     return p->expected && p->expected->history.count && p->expected->history.changes[0].writer != p->fs->node;
 }
 
-/* Blocks. The time in a queue does not count towards the deadline. */
+/* Blocks. Leaves a rival the time for its two phases. It may have a quorum where this server has none. */
+static void give_way(const struct proposal *p, bool has_quorum)
+{
+    uint64_t phase = rpc_quorum_patience(p->fs, p->id);
+    if (has_quorum)
+        phase = smaller(phase, host_now() - p->requests.started);
+    pause_for(host_random() % (4 * phase + 1));
+}
+
+/* Blocks. To be outbid among a quorum is no reason to give up. */
 static bool await_next_round(struct proposal *batch, size_t count, struct retry *retry, struct queue_places *places)
 {
-    const uint64_t began_at = host_now();
-    if (count == 1 && batch->was_outbid && !batch->sent && queues_await_front(batch->fs, places, batch->id))
-        retry->deadline += host_now() - began_at;
+    bool is_contended = true;
+    for (struct proposal *p = batch; p < batch + count; p++) {
+        p->claim.lacks_quorum = p->err == E_AGAIN && !p->was_outbid;
+        is_contended &= !p->claim.lacks_quorum;
+    }
+    if (is_contended && count == 1 && !batch->sent)
+        (void)queues_await_front(batch->fs, places, batch->id);
+    else if (retry->attempts > 1)
+        give_way(batch, is_contended);
+    if (is_contended)
+        retry->deadline = host_now() + PATIENCE;
     return retry_again(retry);
 }
 
@@ -362,13 +387,10 @@ static void propose(struct fs *fs, struct proposal *batch, size_t count, uint64_
     struct retry retry = {.deadline = started + PATIENCE};
     struct proposal *end = batch + count, *p;
     struct queue_places places = {0};
-    bool claimed = claim_all(fs, batch, count, retry.deadline);
-    for (p = batch; p < end; p++) {
-        if (!p->err && !claimed)
-            p->err = E_IO;
+    for (p = batch; p < end; p++) /* before the claim, since the node may wait long for its lease */
         if (!p->err)
             p->err = check_lease(p, changes_foreign_value(p), retry.deadline);
-    }
+    claim_all(fs, batch, count);
     for (p = batch; p < end; p++)
         if (!p->err)
             p->err = begin_first_round(p);
@@ -379,7 +401,7 @@ static void propose(struct fs *fs, struct proposal *batch, size_t count, uint64_
                 if (!p->err)
                     begin_phase(p, PHASE_PREPARE, RPC_PREPARE, register_new_ballot(fs), NO_BYTES);
             }
-    for (p = batch; p < end && claimed; p++) {
+    for (p = batch; p < end; p++) {
         *find_claim(fs, p->id) = p->claim.next;
         if (p->err == E_AGAIN)
             p->err = E_IO;
@@ -452,6 +474,7 @@ static void end_change(struct proposal *p, struct swap *swap)
     const struct buffer *version = p->versioning.chunk;
     swap->result = NULL;
     swap->err = take_result(p, &swap->result);
+    swap->is_undecided = !p->err && p->decision == PAXOS_UNKNOWN;
     if (version && (swap->err == E_CONFLICT || (swap->err && !p->sent)))
         reaper_add(p->fs,
                    (struct garbage){.kind = GARBAGE_CHUNKS, .id = ((const struct chunk_header *)version->data)->id});
@@ -558,18 +581,17 @@ static err_t take_agreed(struct fanout *f, struct value *known, struct value **v
     return E_AGAIN;
 }
 
-/* Asks the nearest quorum, then everybody. E_AGAIN: no quorum agrees. */
+/* Asks the nearest quorum, then everybody. E_AGAIN: no quorum agrees, or none answers. */
 static err_t await_agreement(struct fanout *f, struct value *known, struct value **value)
 {
-    while (fanout_wait(f, f->started + HEDGE_DELAY))
+    while (fanout_wait(f, f->started + fanout_patience(f)))
         continue;
     err_t err = take_agreed(f, known, value);
     if (err != E_AGAIN)
         return err;
     fanout_send(f, fanout_all(f));
-    fanout_wait_quorum(f);
-    const uint64_t taken = smaller(host_now() - f->started, RPC_PATIENCE / 2);
-    const uint64_t deadline = host_now() + larger(HEDGE_DELAY, taken);
+    (void)fanout_wait_quorum(f);
+    const uint64_t deadline = host_now() + fanout_patience(f);
     do
         err = take_agreed(f, known, value);
     while (err == E_AGAIN && fanout_wait(f, deadline));
@@ -599,7 +621,7 @@ static err_t finish_read(struct fanout *f, struct value *known, struct value **v
     err_t err = await_agreement(f, known, value);
     if (err == E_AGAIN && f->header.epoch != f->fs->roster->epoch)
         return register_read(f->fs, f->header.object, value); /* all clients may meet the new epoch at once */
-    if (err == E_AGAIN)
+    if (err == E_AGAIN && paxos_is_quorum(f->placement.config, fanout_with(f, E_OK)))
         err = await_others_paxos(f, known, value);
     if (err != E_AGAIN)
         return err;
@@ -697,7 +719,7 @@ err_t register_read_final(struct fs *fs, uint64_t id, uint32_t epoch, struct val
     ASSERT(fs->roster->epoch >= epoch);
     begin_survey(fs, id, &f);
     (void)fanout_wait_quorum(&f);
-    fanout_wait_responsive(&f, host_now() + HEDGE_DELAY);
+    fanout_wait_responsive(&f, host_now() + fanout_patience(&f));
     const struct paxos_votes votes = count_votes(&f);
     const bool is_unanimous = votes.voters == fanout_all(&f) && paxos_agreeing(&votes, 0) == votes.voters;
     const err_t err = take_agreed(&f, NULL, value);

@@ -66,6 +66,7 @@ struct swap {
     struct slice payload;
     struct terms terms;
     err_t err;            /* as of register_swap */
+    bool is_undecided;    /* E_IO although a quorum has answered: the register no longer tells what happened */
     struct value *result; /* NULL after an error */
 };
 
@@ -119,8 +120,9 @@ err_t register_learn(struct fs *fs, uint64_t id, struct paxos_ballot ballot, str
                      struct value **value);
 /* Moves a cached register to the larger cache, from which a run of other registers does not evict it. */
 void register_keep(struct fs *fs, uint64_t id);
-void register_keep_leased(struct fs *fs, uint64_t id); /* the same, until it changes */
-bool register_is_claimed(struct fs *fs, uint64_t id);  /* this server is proposing for it */
+void register_keep_leased(struct fs *fs, uint64_t id);  /* the same, until it changes */
+bool register_is_claimed(struct fs *fs, uint64_t id);   /* this server is proposing for it */
+bool register_lacks_quorum(struct fs *fs, uint64_t id); /* and its last round has found none */
 
 err_t register_read(struct fs *fs, uint64_t id, struct value **value);
 /* Also makes sure that no change from before the epoch takes effect later. */

@@ -26,7 +26,7 @@ err_t fanout_outlast_rollback(struct fanout *f, struct paxos_acceptor vote)
 {
     struct fanout marks;
     if (!survives_a_rollback(f))
-        fanout_wait_responsive(f, 2 * host_now() - f->started + STRAGGLER_DELAY);
+        fanout_wait_responsive(f, host_now() + smaller(host_now() - f->started + STRAGGLER_DELAY, fanout_patience(f)));
     if (survives_a_rollback(f))
         return E_OK;
     fanout_begin(&marks, f->fs, RPC_MARK, f->header.object, buffer_join(SLICE_OF(vote), NO_BYTES));

@@ -65,14 +65,12 @@ static err_t send_part(struct file *file, uint32_t node, struct offer_part part,
     bytes.bytes = smaller(bytes.bytes, OFFER_PART_BYTES);
     struct buffer *body = buffer_join(SLICE_OF(part), bytes);
     rpc_start(fs, &call, &answered, node, (struct rpc_header){.op = RPC_OFFER, .object = file->id}, body);
-    const err_t err = rpc_wait(&call, host_now() + RPC_PATIENCE);
+    const err_t err = rpc_wait_unless_silent(fs, &call);
     take_verdict(file, buffer_slice(call.reply));
     if (!err && call.object & OFFER_PLACED)
         file->outcome->appended_at = call.object & ~OFFER_PLACED;
     rpc_end(fs, &call);
     buffer_drop(body);
-    if (err == E_TIMED_OUT)
-        node_set_add(&fs->rpc->suspects, node);
     return err;
 }
 
@@ -132,7 +130,7 @@ err_t offer_writes(struct file *file, uint32_t lease)
     struct fs *fs = file->fs;
     const uint64_t base_version = file->inode.value->history.version, operation = fs_token(fs);
     const uint32_t combiner = value_writer(file->inode.value);
-    if (!combiner || node_set_has(&fs->rpc->suspects, combiner))
+    if (!combiner || rpc_lags(fs, combiner, file->id))
         return E_NOT_SUPPORTED;
     TRY(confirm_lease(fs, lease));
     err_t err = send_offer(file, combiner, operation);

@@ -6,9 +6,8 @@
 #define RANGES_MAX     256u /* of one server in one file; the last one then grows, and causes a recall */
 #define READER_SILENCE (PERMIT_TIME + SECOND) /* after which a reader has usually stopped using its permit */
 #define LEAST_PATIENCE SECOND                 /* for any answer, since a new term costs more than a short wait */
-#define PROBE_TIME     (3 * SECOND)
-#define RESTART_TIME   (PATIENCE + SILENCE) /* after which no write under an unlisted permit is worth a recall */
-#define IDLE_TIME      (3 * PATIENCE)       /* after which a server that has not closed the file is recalled */
+#define RESTART_TIME   (PATIENCE + SILENCE)   /* after which no write under an unlisted permit is worth a recall */
+#define IDLE_TIME      (3 * PATIENCE)         /* after which a server that has not closed the file is recalled */
 
 struct permit_holder {
     uint32_t node;
@@ -48,9 +47,12 @@ static void remove_holder(struct permit_table *table, struct permit_holder *hold
     *holder = ((const struct permit_holder *)table->holders.at)[table->holders.bytes / sizeof *holder];
 }
 
-/* A request tells of each cause for `unknown_since`, unless it comes from release 0.7. */
+/* A request tells of each cause for `unknown_since`, unless it comes from release 0.7. It does not tell of a recent
+ * recall, and may still have the term before the last. */
 static bool is_unused(const struct permit_table *table)
 {
+    if (host_now() < table->shared_until)
+        return false;
     if (table->unknown_since && host_now() < table->unknown_since + IDLE_TIME)
         return false;
     return !table->holders.bytes && !table->waiting.first;
@@ -190,46 +192,54 @@ static bool only_reads(const struct permit_holder *holder)
     return !(holder->whole & ~PERMIT_READ) && !holder->ranges.bytes;
 }
 
-/* Blocks. For a server that has not answered this one. Returns whether it has answered another by the deadline. A
- * server that stays out of reach is awaited only once, and not for each of its files. */
-static bool recall_around(struct fs *fs, uint64_t id, uint32_t node, uint64_t deadline)
+/* Blocks. For a server that has not answered this one. Returns whether it has answered another. `kind` is 0 for a
+ * recall, or RECALL_PROBE. */
+static bool ask_around(struct fs *fs, uint64_t id, uint32_t node, uint32_t kind)
+{
+    const struct rpc_header header = {.op = RPC_RECALL_PERMITS, .epoch = kind, .object = id};
+    struct node_set nodes = {0};
+    node_set_add(&nodes, node);
+    struct broadcast b = broadcast_begin(fs, header, NO_BYTES, nodes);
+    broadcast_around(&b);
+    broadcast_end(&b);
+    return node_set_is_empty(&b.unanswered);
+}
+
+/* Blocks. */
+static bool has_lost_lease(struct fs *fs, uint32_t node)
 {
     struct node_set nodes = {0};
     node_set_add(&nodes, node);
-    struct peer *peer = fs_peer(fs, node);
-    if (!peer->unreached_since)
-        peer->unreached_since = host_now();
-    for (struct retry retry = {.deadline = smaller(deadline, peer->unreached_since + PERMIT_TIME + SILENCE)};;) {
-        struct broadcast b =
-            broadcast_begin(fs, (struct rpc_header){.op = RPC_RECALL_PERMITS, .object = id}, NO_BYTES, nodes);
-        broadcast_around(&b);
-        broadcast_end(&b);
-        if (node_set_is_empty(&b.unanswered)) {
-            fs_peer(fs, node)->unreached_since = 0;
-            return true;
+    return lease_keep_holders(fs, &nodes) == E_OK && node_set_is_empty(&nodes);
+}
+
+/* Blocks. E_OK: the server has committed. E_BUSY: this one cannot tell, since it is in trouble itself. */
+static err_t await_commit(struct fs *fs, uint64_t id, struct call *recall, uint64_t heard_at)
+{
+    const uint32_t node = recall->node;
+    for (struct retry retry = retry_for(2 * SILENCE);;) {
+        enum verdict verdict = probes_await(fs, recall, id);
+        const bool is_cut_off = verdict != SERVER_WORKS && (!recall->pending || rpc_is_silent(fs, node));
+        if (verdict != SERVER_WORKS && fs_has_level(fs, LEVEL_WRITE_TERMS) && has_lost_lease(fs, node))
+            return recall->err;
+        if (!recall->err || (is_cut_off && ask_around(fs, id, node, 0)))
+            return E_OK;
+        const uint64_t last_write_at = smaller(heard_at, fs_peer(fs, node)->doubted_since + PERMIT_TIME);
+        if (verdict == SERVER_LOST && host_now() >= last_write_at + SILENCE) {
+            if (!is_cut_off || !ask_around(fs, id, node, RECALL_PROBE))
+                return recall->err;
+            verdict = SERVER_WORKS;
         }
-        const bool is_lost = lease_keep_holders(fs, &b.unanswered) == E_OK && node_set_is_empty(&b.unanswered);
-        if ((is_lost && fs_has_level(fs, LEVEL_WRITE_TERMS)) || !retry_again(&retry))
-            return false;
+        if (verdict == SERVER_WORKS)
+            retry = retry_for(2 * SILENCE);
+        if (!retry_again(&retry))
+            return E_BUSY;
+        rpc_repeat(fs, recall, (struct rpc_header){.op = RPC_RECALL_PERMITS, .object = id}, NULL);
     }
 }
 
-/* Blocks. E_BUSY: the server has not committed by the deadline, but it works. */
-static err_t await_commit(struct fs *fs, uint64_t id, struct call *recall, uint64_t deadline)
-{
-    const struct rpc_header header = {.op = RPC_RECALL_PERMITS, .epoch = RECALL_PROBE, .object = id};
-    struct call probe;
-    if (rpc_wait(recall, deadline - PROBE_TIME) != E_TIMED_OUT)
-        return recall->err;
-    rpc_start(fs, &probe, recall->answered, recall->node, header, NULL);
-    const uint64_t probed_until = larger(deadline, host_now() + LEAST_PATIENCE);
-    const bool is_busy = rpc_wait(recall, probed_until) == E_TIMED_OUT && probe.err == E_OK;
-    rpc_end(fs, &probe);
-    return is_busy ? E_BUSY : recall->err;
-}
-
-/* Blocks. Rule 6. A server that does not answer stays in the table. E_BUSY: it is still committing, and either works or
- * is of a release that no term would stop. */
+/* Blocks. Rule 6. A server that does not answer stays in the table. E_BUSY: it may not be given up, as when it is of a
+ * release that no term would stop. */
 static err_t end_holder(struct fs *fs, struct permit_table *table, struct call *recall, bool is_needed,
                         uint64_t began_at)
 {
@@ -237,24 +247,26 @@ static err_t end_holder(struct fs *fs, struct permit_table *table, struct call *
     if (!before) /* it has closed the file */
         return E_OK;
     const bool has_writes = is_needed && !only_reads(before), knows_terms = before->knows_terms;
-    const uint64_t given_up_at = before->heard_at + (has_writes ? SILENCE : READER_SILENCE);
+    const uint64_t heard_at = before->heard_at;
     if (!only_reads(before))
         table->shared_until = host_now() + IDLE_TIME;
     err_t err;
     if (has_writes)
-        err = await_commit(fs, table->id, recall, began_at + RECALL_PATIENCE);
+        err = await_commit(fs, table->id, recall, heard_at);
     else
-        err = rpc_wait(recall, larger(given_up_at, began_at + LEAST_PATIENCE));
-    const bool may_go_around = err != E_BUSY && (has_writes || err != E_TIMED_OUT);
-    if (err && may_go_around && recall_around(fs, table->id, recall->node, given_up_at))
+        err = rpc_wait(recall, larger(heard_at + READER_SILENCE, began_at + LEAST_PATIENCE));
+    if (!has_writes && err == E_UNREACHABLE && ask_around(fs, table->id, recall->node, 0))
         err = E_OK;
-    const bool is_unstoppable =
-        err == E_TIMED_OUT && has_writes && !knows_terms && !fs_has_level(fs, LEVEL_WRITE_TERMS);
+    const bool is_committing = err == E_TIMED_OUT && has_writes && !rpc_is_silent(fs, recall->node);
+    const bool obeys_terms = knows_terms || fs_peer(fs, recall->node)->has_failed_probe;
+    const bool is_unstoppable = is_committing && !obeys_terms && !fs_has_level(fs, LEVEL_WRITE_TERMS);
     struct permit_holder *holder = find_holder(table, recall->node);
     if (!holder)
         return E_OK;
     if (err == E_BUSY || is_unstoppable)
         return E_BUSY;
+    if (err && has_writes)
+        host_log(fs, "node %u is given up as a writer of inode %llx", recall->node, (unsigned long long)table->id);
     if (err)
         holder->is_silent = true;
     else
@@ -303,6 +315,7 @@ static err_t begin_term(struct fs *fs, struct permit_table *table)
     if (err && err != E_GONE) /* a deleted inode takes no commit */
         return err;
     table->unknown_since = 0;
+    table->shared_until = host_now() + IDLE_TIME;
     while (table->holders.bytes)
         remove_holder(table, table->holders.at);
     return E_OK;
@@ -480,6 +493,14 @@ static bool is_valid(struct permit_request request)
     return access == PERMIT_NONE || access == PERMIT_READ || access == PERMIT_APPEND || access == PERMIT_WRITE;
 }
 
+static bool is_waiting(const struct permit_table *table, const struct envelope *request)
+{
+    const struct envelope *other = table->waiting.first;
+    while (other && (other->node != request->node || other->header.call != request->header.call))
+        other = other->next;
+    return other != NULL;
+}
+
 void arbiter_serve(struct fs *fs, struct envelope *envelope)
 {
     const struct permit_request request = request_of(envelope);
@@ -493,7 +514,9 @@ void arbiter_serve(struct fs *fs, struct envelope *envelope)
     }
     tidy_if_due(fs);
     struct permit_table *table = table_for(fs, envelope->header.object, request);
-    if (table->waiting.first) {
+    if (is_waiting(table, envelope)) {
+        envelope_free(envelope);
+    } else if (table->waiting.first) {
         queue_push(&table->waiting, envelope);
     } else if (must_wait(table, envelope)) {
         queue_push(&table->waiting, envelope);

@@ -2,8 +2,8 @@
 #include "files/file.h"
 #include "quorum/lease.h"
 
-#define READER_REST  4u                          /* times its last wait */
-#define CLOSING_TIME (RECALL_PATIENCE + SILENCE) /* that a new arbiter gets to begin its term */
+#define READER_REST  4u                      /* times its last wait */
+#define CLOSING_TIME (SILENCE + PERMIT_TIME) /* that a new arbiter gets to begin its term */
 
 struct slice permits_arbiter_part(struct fs *fs)
 {
@@ -67,6 +67,21 @@ static void keep_whole(struct file *file, uint8_t whole, uint32_t term, uint64_t
     file->permits.term = term;
 }
 
+/* Blocks. E_UNREACHABLE: the arbiter is lost. E_TIMED_OUT: it is doubted. Another may have replaced it by then. */
+static err_t await_arbiter(struct fs *fs, struct call *call, struct rpc_header header, struct buffer *body)
+{
+    for (;;) {
+        const enum verdict verdict = probes_await(fs, call, header.object);
+        if (call->err == E_OK || call->err == E_CONFLICT)
+            return call->err;
+        if (verdict != SERVER_WORKS)
+            return verdict == SERVER_LOST ? E_UNREACHABLE : E_TIMED_OUT;
+        if (!call->pending)
+            return E_BUSY;
+        rpc_repeat(fs, call, header, body);
+    }
+}
+
 /* Blocks. */
 static err_t ask(struct file *file, struct arbitration known, struct permit_request request, struct permit_reply *reply)
 {
@@ -83,8 +98,9 @@ static err_t ask(struct file *file, struct arbitration known, struct permit_requ
     request.term = known.term;
     request.is_closing = known.is_closing;
     struct buffer *body = buffer_join(SLICE_OF(request), NO_BYTES);
-    rpc_start(fs, &call, &answered, permits->arbiter, (struct rpc_header){.op = RPC_PERMIT, .object = file->id}, body);
-    const err_t err = rpc_wait(&call, asked_at + PATIENCE);
+    const struct rpc_header header = {.op = RPC_PERMIT, .object = file->id};
+    rpc_start(fs, &call, &answered, permits->arbiter, header, body);
+    const err_t err = await_arbiter(fs, &call, header, body);
     const struct slice answer = buffer_slice(call.reply);
     *reply = (struct permit_reply){.term = known.term};
     if (!err)
@@ -119,23 +135,14 @@ static err_t take_reply(struct file *file, struct permit_reply reply, uint32_t r
     return E_OK;
 }
 
-/* Any message from the node ends its silence. */
-static bool has_been_silent(struct fs *fs, uint32_t node, uint64_t asked_at)
-{
-    uint64_t *since = &fs_peer(fs, node)->silent_since;
-    if (!*since)
-        *since = asked_at;
-    return host_now() >= *since + SILENCE;
-}
-
 /* Two servers that cannot reach each other would otherwise keep replacing each other before either has its term. */
 static bool may_be_replaced(struct arbitration known, uint64_t known_since)
 {
     return !known.is_closing || host_now() >= known_since + CLOSING_TIME;
 }
 
-/* Blocks. A reader that has held up a writer rests, or polling would turn each write into a commit. An arbiter is
- * replaced after PATIENCE in any case, since a node can keep sending while its answers are lost. */
+/* Blocks. A reader that has held up a writer rests, or polling would turn each write into a commit. The time for
+ * which an arbiter works on the request does not count. */
 static err_t obtain(struct file *file, struct permit_request request, uint32_t *term)
 {
     struct arbitration known = {0};
@@ -151,23 +158,22 @@ static err_t obtain(struct file *file, struct permit_request request, uint32_t *
         if (!is_same(known, arbitration_of(&file->inode))) {
             known = arbitration_of(&file->inode);
             known_since = asked_at;
-            retry = retry_for(PATIENCE);
+            retry.attempts = 0;
         }
         const err_t err = ask(file, known, request, &reply);
         *term = reply.term;
         if (!err)
             return take_reply(file, reply, recalls, asked_at);
+        if (!retry.attempts)
+            retry = retry_for(PATIENCE);
         if (err == E_CONFLICT)
             TRY(refresh(file));
         if (!is_same(known, arbitration_of(&file->inode)))
             continue;
-        if (err == E_BUSY || known.arbiter.node == file->fs->node) {
-            if (!retry_again(&retry))
-                return E_IO;
-        } else if ((has_been_silent(file->fs, known.arbiter.node, asked_at) && may_be_replaced(known, known_since)) ||
-                   !retry_again(&retry)) {
+        if (err == E_UNREACHABLE && known.arbiter.node != file->fs->node && may_be_replaced(known, known_since))
             TRY(become_arbiter(file, known));
-        }
+        else if (!retry_again(&retry))
+            return E_IO;
     }
 }
 
@@ -271,30 +277,11 @@ static err_t end_earlier_runs(struct fs *fs, uint32_t node, uint32_t run)
     return err;
 }
 
-static void probe_task(struct fs *fs, void *unused)
-{
-    while (fs->order->probes.first) {
-        struct queue probes = fs->order->probes;
-        fs->order->probes = (struct queue){0};
-        const err_t err = lease_confirm(fs, fs->lease->generation, host_now() + SECOND);
-        while (probes.first)
-            rpc_reply(fs, queue_pop(&probes), err, NULL);
-    }
-    fs->order->is_answering_probes = false;
-}
-
 void permits_serve_recall(struct fs *fs, struct envelope *request)
 {
     const uint64_t object = request->header.object;
     if (request->header.epoch == RECALL_OF_EARLIER_RUNS) {
         rpc_reply(fs, request, end_earlier_runs(fs, (uint32_t)(object >> 32), (uint32_t)object), NULL);
-        return;
-    }
-    if (request->header.epoch == RECALL_PROBE) {
-        queue_push(&fs->order->probes, request);
-        if (!fs->order->is_answering_probes)
-            host_spawn(fs, probe_task, NULL);
-        fs->order->is_answering_probes = true;
         return;
     }
     struct file *file = file_find(fs, object);

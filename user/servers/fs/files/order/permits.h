@@ -13,25 +13,21 @@
  * 4. Each request names the server's *batch*, a token that changes only when all writes under earlier permits have been
  *    committed. A newer batch clears that server's ranges.
  * 5. Tables are not stored. An arbiter that has just restarted, or has replaced another, first recalls every server.
- * 6. A server that cannot be reached is given up after SILENCE, by when it has usually committed its writes. One that
- *    only reads is given up sooner. One that is slow to commit gets a *probe*. It is given up after RECALL_PATIENCE
- *    unless it can confirm its lease. If it can, it is only busy, and the calls that wait for it may fail.
+ * 6. A recall waits for a writer, and a request for the arbiter, as long as that server works (quorum/probes.h). One
+ *    that does not is given up after SILENCE, by when it has usually committed its writes. One that only reads is given
+ *    up sooner.
  * 7. These times decide only when the arbiter acts. Before it gives a permit that a server of rule 5 or 6 could
- * violate, it fences that server in the inode (terms.h). The writes that the server still has are lost, and their
- * programs are told. */
+ *    violate, it fences that server in the inode (terms.h). The writes that the server still has are lost, and their
+ *    programs are told. */
 #pragma once
 
 #include "files/order/terms.h"
+#include "quorum/probes.h"
 
-#define PERMIT_TIME     (2 * SECOND)
-#define SILENCE         (4 * SECOND)
-#define RECALL_PATIENCE (PATIENCE / 2)
+#define PERMIT_TIME (2 * SECOND)
 
 /* Within the server, the error of a commit whose permit was of an earlier term. It has not taken effect. */
 #define TERM_ENDED E_NO_SESSION
-
-/* As the `epoch` of RPC_RECALL_PERMITS, beside RECALL_OF_EARLIER_RUNS. It recalls nothing. */
-#define RECALL_PROBE 2u
 
 struct file;
 
@@ -44,8 +40,8 @@ struct PACKED permit_range {
 
 #define WHOLE_RANGE ((struct permit_range){0, UINT64_MAX})
 
-/* The body of RPC_PERMIT. E_BUSY: the arbiter could not make way. E_CONFLICT: it has been replaced. Release 0.7 ends
- * this and the reply before `term`. */
+/* The body of RPC_PERMIT, which may be repeated. E_BUSY: the arbiter could not make way. E_CONFLICT: it has been
+ * replaced. Release 0.7 ends this and the reply before `term`. */
 struct PACKED permit_request {
     struct permit_range range;
     uint64_t batch;
@@ -88,8 +84,6 @@ struct permit {
 
 struct write_order {
     uint32_t recalls; /* of the permits for any file */
-    struct queue probes;
-    bool is_answering_probes;
     struct permit_table *permit_tables[PERMIT_BUCKETS];
     uint64_t tidy_at; /* those tables, or later. DEADLINE_NEVER: a task is doing it */
 };

@@ -49,6 +49,8 @@ void dispatch_request(struct fs *fs, struct envelope *envelope)
         combiner_serve(fs, envelope);
     else if (envelope->header.op == RPC_PERMIT)
         arbiter_serve(fs, envelope);
+    else if (envelope->header.op == RPC_RECALL_PERMITS && envelope->header.epoch == RECALL_PROBE)
+        probes_serve(fs, envelope);
     else if (envelope->header.op == RPC_RECALL_PERMITS)
         permits_serve_recall(fs, envelope);
     else if (envelope->header.op == RPC_MERGE || envelope->header.op == RPC_FORWARD)

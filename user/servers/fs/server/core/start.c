@@ -84,6 +84,7 @@ void fs_create(struct fs *fs)
     CREATE(fs->lease);
     CREATE(fs->relay);
     CREATE(fs->queues);
+    CREATE(fs->probes);
     CREATE(fs->registers);
     CREATE(fs->held);
     CREATE(fs->chunks);

@@ -1,0 +1,92 @@
+/* Sends and answers probes. probes.h has the rules. */
+#include "quorum/probes.h"
+#include "quorum/chunk.h"
+#include "quorum/lease.h"
+#include "quorum/register.h"
+
+#define CONFIRMATION_TIME (SECOND / 2)  /* in which a server that works gets to ask the lock service */
+#define DOUBT_TIME        (2 * SILENCE) /* after the last probe */
+
+/* Blocks. */
+static err_t confirm_own_lease(struct fs *fs)
+{
+    if (!fs->roster)
+        return E_IO;
+    return lease_confirm(fs, fs->lease->generation, host_now() + CONFIRMATION_TIME);
+}
+
+/* Blocks. Returns whether the server has passed, or has served the call meanwhile. */
+static bool probe(struct fs *fs, const struct call *call, uint64_t id, uint64_t deadline)
+{
+    const struct rpc_header header = {.op = RPC_RECALL_PERMITS, .epoch = RECALL_PROBE, .object = id};
+    struct call probe;
+    rpc_start(fs, &probe, call->answered, call->node, header, NULL);
+    const bool was_pending = call->pending;
+    while (probe.pending && call->pending == was_pending && host_now() < deadline)
+        host_wait(call->answered, deadline);
+    rpc_end(fs, &probe);
+    fs_peer(fs, call->node)->has_failed_probe |= probe.err == E_IO;
+    return probe.err == E_OK || call->err == E_OK;
+}
+
+/* Rule 1. Returns when the doubt began. */
+static uint64_t doubt(struct peer *peer, uint64_t since)
+{
+    if (host_now() >= peer->doubted_until)
+        peer->doubted_since = smaller(since, peer->silent_since ? peer->silent_since : since);
+    peer->doubted_until = host_now() + DOUBT_TIME;
+    return peer->doubted_since;
+}
+
+enum verdict probes_await(struct fs *fs, struct call *call, uint64_t id)
+{
+    const uint32_t node = call->node;
+    const uint64_t began_at = host_now();
+    const bool is_in_doubt = began_at < fs_peer(fs, node)->doubted_until || rpc_is_silent(fs, node);
+    if (rpc_wait(call, began_at + (is_in_doubt ? HEDGE_DELAY : PROBE_INTERVAL)) == E_OK)
+        return SERVER_WORKS;
+    rpc_ping(fs, node);
+    const uint64_t lost_at = doubt(fs_peer(fs, node), began_at) + SILENCE;
+    const uint64_t least = CONFIRMATION_TIME + rpc_patience(fs, node);
+    const bool may_give_up = host_now() + least >= lost_at && confirm_own_lease(fs) == E_OK;
+    const uint64_t deadline = larger(host_now() + least, may_give_up ? lost_at : lost_at - least);
+    if (call->err == E_OK || probe(fs, call, id, deadline)) {
+        fs_peer(fs, node)->doubted_until = 0;
+        return SERVER_WORKS;
+    }
+    if (may_give_up && fs_peer(fs, node)->doubted_until && host_now() >= lost_at)
+        return SERVER_LOST;
+    return SERVER_DOUBTED;
+}
+
+static bool reaches_majority(struct fs *fs, uint64_t id)
+{
+    const struct placement placement = roster_place(fs->roster, id);
+    uint32_t heard = 0;
+    for (uint32_t i = 0; i < placement.count; i++)
+        if (!rpc_is_silent(fs, placement.replicas[i].node))
+            heard |= 1u << i;
+    return paxos_is_quorum(placement.config, heard) && !register_lacks_quorum(fs, id) && !fs->chunks->stuck_uploads;
+}
+
+static void answer_task(struct fs *fs, void *unused)
+{
+    while (fs->probes->waiting.first) {
+        struct queue probes = fs->probes->waiting;
+        fs->probes->waiting = (struct queue){0};
+        const bool has_lease = confirm_own_lease(fs) == E_OK;
+        while (probes.first) {
+            struct envelope *request = queue_pop(&probes);
+            rpc_reply(fs, request, has_lease && reaches_majority(fs, request->header.object) ? E_OK : E_IO, NULL);
+        }
+    }
+    fs->probes->has_task = false;
+}
+
+void probes_serve(struct fs *fs, struct envelope *request)
+{
+    queue_push(&fs->probes->waiting, request);
+    if (!fs->probes->has_task)
+        host_spawn(fs, answer_task, NULL);
+    fs->probes->has_task = true;
+}
