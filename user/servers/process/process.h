@@ -9,6 +9,7 @@
 #include <abi/roles.h>
 #include <abi/signal.h>
 #include <abi/startup.h>
+#include <base/process_table.h>
 #include <bundle/tree.h>
 #include <idl/capture.h>
 #include <idl/control.h>
@@ -16,7 +17,7 @@
 #include <idl/process.h>
 #include <os/serve.h>
 
-#define CHILDREN_MAX     6000u /* three handles each */
+#define CHILDREN_MAX     PROCESS_TABLE_MAX /* three handles each */
 #define PREPARATIONS_MAX 512u
 #define CALLER_RIGHTS    (RIGHT_CALL | RIGHT_DUP | RIGHT_TRANSFER | RIGHT_INFO)
 #define STRINGS_MAX      (STARTUP_BYTES_MAX - 4096u)

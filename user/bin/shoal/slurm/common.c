@@ -303,14 +303,20 @@ struct node_list {
     struct node_set named;
 };
 
+/* A host file has a name for each rank, and mostly repeats the last node or goes on to the next. */
+static uint32_t node_named(const char *name)
+{
+    static uint32_t last = 1;
+    for (uint32_t tried = 0; tried < CLUSTER_NODES_MAX; tried++, last = last % CLUSTER_NODES_MAX + 1)
+        if (strcmp(control_node_name_text(control(), last), name) == 0)
+            return last;
+    slurm_die("Invalid node name specified: %s", name);
+}
+
 static void add_node(const char *name, void *context)
 {
     struct node_list *list = context;
-    uint32_t node = 1;
-    while (node <= CLUSTER_NODES_MAX && strcmp(control_node_name_text(control(), node), name) != 0)
-        node++;
-    if (node > CLUSTER_NODES_MAX)
-        slurm_die("Invalid node name specified: %s", name);
+    const uint32_t node = node_named(name);
     if (list->nodes && !node_set_has(&list->named, node))
         list->nodes[list->count++] = node;
     node_set_add(&list->named, node);

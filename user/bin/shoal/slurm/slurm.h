@@ -171,6 +171,10 @@ struct slurm_shape {
 
 /* Finds the fewest nodes that can take the request, and adds its constraints to the draft. */
 struct slurm_shape shape_choose(struct sched_draft *draft, struct node_set partition);
+/* The most tasks of the caller that a node's process table can hold. */
+uint32_t shape_node_tasks_max(void);
+/* Why a job or step with so many tasks, and with `most` on one node, can never run. NULL: it can. A brief_text(). */
+const char *shape_excess(uint64_t tasks, uint32_t most);
 
 static inline uint32_t tasks_on_node(uint32_t tasks, uint32_t nodes, uint32_t position)
 {

@@ -238,6 +238,7 @@ static int show_config(void)
                                        {"JobRequeue", "1"},
                                        {"KillWait", brief_text("%u sec", KILL_WAIT_S)},
                                        {"MaxArraySize", brief_text("%u", JOB_TASKS_MAX)},
+                                       {"MaxTasksPerNode", brief_text("%u", shape_node_tasks_max())},
                                        {"MinJobAge", brief_text("%u sec", MIN_JOB_AGE_S)},
                                        {"MpiDefault", "pmi2"},
                                        {"SLURM_VERSION", SLURM_RELEASE}};

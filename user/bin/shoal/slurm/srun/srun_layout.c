@@ -2,7 +2,9 @@
 #include "srun.h"
 
 #include <base/assert.h>
+#include <base/compare.h>
 #include <base/crc32c.h>
+#include <base/vector.h>
 #include <sched/step.h>
 
 static struct {
@@ -11,8 +13,8 @@ static struct {
     uint32_t cpus_per_task;
 } usable;
 
-static uint32_t plane;              /* tasks that a node gets in its turn; 0: all of its own */
-static uint32_t *hosts, host_count; /* of an arbitrary distribution, by rank */
+static uint32_t plane;         /* tasks that a node gets in its turn; 0: all of its own */
+static VECTOR(uint32_t) hosts; /* of an arbitrary distribution, by rank */
 
 uint32_t layout_job_nodes(uint32_t nodes[CLUSTER_NODES_MAX])
 {
@@ -23,13 +25,20 @@ uint32_t layout_job_nodes(uint32_t nodes[CLUSTER_NODES_MAX])
     return allocation ? allocation->count : 1;
 }
 
-/* `count`: it is not among them. */
-static uint32_t position_in(const uint32_t *nodes, uint32_t count, uint32_t node)
+/* The inverse of a list of nodes. */
+struct positions {
+    struct node_set nodes;
+    uint16_t of[CLUSTER_NODES_MAX + 1];
+};
+
+static struct positions positions_in(const uint32_t *nodes, uint32_t count)
 {
-    uint32_t position = 0;
-    while (position < count && nodes[position] != node)
-        position++;
-    return position;
+    struct positions positions = {0};
+    for (uint32_t i = 0; i < count; i++) {
+        node_set_add(&positions.nodes, nodes[i]);
+        positions.of[nodes[i]] = (uint16_t)i;
+    }
+    return positions;
 }
 
 /* ---- the distribution ---- */
@@ -40,27 +49,30 @@ static void add_host(const char *name, void *context)
     uint32_t nodes[CLUSTER_NODES_MAX];
     const size_t length = strcspn(name, "*");
     const uint32_t count = name[length] ? number_of("--nodelist", name + length + 1, 1, JOB_TASKS_MAX) : 1;
-    if (!slurm_read_nodes(brief_text("%.*s", (int)length, name), nodes) || host_count + count > JOB_TASKS_MAX)
+    if (!slurm_read_nodes(brief_text("%.*s", (int)length, name), nodes) || hosts.count + count > JOB_TASKS_MAX)
         slurm_die("Invalid node list: %s", request.node_list);
-    hosts = resize(hosts, (host_count + count) * sizeof *hosts);
     for (uint32_t i = 0; i < count; i++)
-        hosts[host_count++] = nodes[0];
+        *VECTOR_ADD(&hosts, resize) = nodes[0];
 }
 
 static void read_hosts(bool is_arbitrary)
 {
     uint32_t nodes[CLUSTER_NODES_MAX], count = 0;
-    if (!slurm_hosts_each(request.node_list, add_host, NULL) || !host_count)
+    struct node_set seen = {0};
+    if (!slurm_hosts_each(request.node_list, add_host, NULL) || !hosts.count)
         slurm_die("Invalid node list: %s", request.node_list);
+    const uint32_t host_count = (uint32_t)hosts.count;
     const uint32_t tasks =
         is_arbitrary && request.tasks ? number_of("--ntasks", request.tasks, 1, JOB_TASKS_MAX) : host_count;
     if (tasks > host_count)
         slurm_die("%u tasks need as many hosts, but the list has %u", tasks, host_count);
-    for (uint32_t rank = 0; rank < tasks; rank++)
-        if (position_in(nodes, count, hosts[rank]) == count)
-            nodes[count++] = hosts[rank];
+    for (uint32_t rank = 0; rank < tasks; rank++) {
+        if (!node_set_has(&seen, hosts.at[rank]))
+            nodes[count++] = hosts.at[rank];
+        node_set_add(&seen, hosts.at[rank]);
+    }
     request.node_list = text_of("%s", slurm_node_list(nodes, count));
-    host_count = is_arbitrary ? tasks : 0;
+    hosts.count = is_arbitrary ? tasks : 0;
     if (is_arbitrary) {
         request.tasks = text_of("%u", tasks);
         request.nodes = text_of("%u", count);
@@ -99,8 +111,9 @@ static void distribute(void)
     const size_t bytes = step.node_count * sizeof(uint32_t);
     step.nodes = memset(resize(NULL, bytes), 0, bytes);
     step.node_tasks = memset(resize(NULL, bytes), 0, bytes);
-    for (uint32_t rank = 0; rank < host_count; rank++)
-        place(position_in(usable.nodes, usable.count, hosts[rank]), 1);
+    const struct positions positions = positions_in(usable.nodes, usable.count);
+    for (size_t rank = 0; rank < hosts.count; rank++)
+        place(positions.of[hosts.at[rank]], 1);
     for (uint32_t position = 0; step.layout.ranks < step.tasks; position = (position + 1) % step.node_count) {
         const uint32_t left = tasks_on_node(step.tasks, step.node_count, position) - step.node_tasks[position];
         if (left)
@@ -120,18 +133,39 @@ static uint32_t find_usable(void)
     const struct node_set excluded = slurm_read_node_set(request.exclude);
     const uint32_t first = srun.relative ? number_of("--relative", srun.relative, 0, count - 1) : 0;
     const uint32_t named = usable.count = request.node_list ? slurm_read_nodes(request.node_list, listed) : 0;
+    const struct node_set of_job = positions_in(all, count).nodes, of_list = positions_in(listed, named).nodes;
     for (uint32_t i = 0; i < named; i++) {
-        if (position_in(all, count, listed[i]) == count)
+        if (!node_set_has(&of_job, listed[i]))
             srun_refuse("Requested node configuration is not available");
         usable.nodes[i] = listed[i];
     }
     for (uint32_t i = 0; i < count; i++) {
         const uint32_t node = all[(first + i) % count];
-        if (position_in(usable.nodes, named, node) == named && !node_set_has(&excluded, node))
+        if (!node_set_has(&of_list, node) && !node_set_has(&excluded, node))
             usable.nodes[usable.count++] = node;
     }
     usable.fixed = srun.relative ? usable.count : named;
     return named;
+}
+
+static uint64_t count_tasks(uint32_t per_node)
+{
+    if (request.tasks)
+        return number_of("--ntasks", request.tasks, 1, JOB_TASKS_MAX);
+    if (per_node)
+        return (uint64_t)step.node_count * per_node;
+    const uint32_t of_job = srun_number_in("SLURM_NTASKS");
+    const uint64_t of_nodes = (uint64_t)step.node_count * srun_number_in("SLURM_NTASKS_PER_NODE");
+    if (of_job)
+        return of_nodes ? smaller(of_job, of_nodes) : of_job;
+    return of_nodes ? of_nodes : step.node_count;
+}
+
+static void refuse_excess(uint64_t tasks, uint32_t most)
+{
+    const char *cause = shape_excess(tasks, most);
+    if (cause)
+        srun_refuse(cause);
 }
 
 void layout_choose_shape(void)
@@ -148,14 +182,9 @@ void layout_choose_shape(void)
     step.node_count = named ? named : usable.count;
     if (max)
         step.node_count = max < usable.count ? max : usable.count;
-    if (request.tasks)
-        step.tasks = number_of("--ntasks", request.tasks, 1, JOB_TASKS_MAX);
-    else if (per_node || srun_number_in("SLURM_NTASKS_PER_NODE"))
-        step.tasks = step.node_count * (per_node ? per_node : srun_number_in("SLURM_NTASKS_PER_NODE"));
-    else
-        step.tasks = srun_number_in("SLURM_NTASKS") ? srun_number_in("SLURM_NTASKS") : step.node_count;
-    if (!request.tasks && !per_node && srun_number_in("SLURM_NTASKS") && step.tasks > srun_number_in("SLURM_NTASKS"))
-        step.tasks = srun_number_in("SLURM_NTASKS");
+    const uint64_t tasks = count_tasks(per_node);
+    refuse_excess(tasks, 0);
+    step.tasks = (uint32_t)tasks;
     if (per_node && !min && !named && (step.tasks - 1) / per_node + 1 < step.node_count)
         step.node_count = (step.tasks - 1) / per_node + 1;
     if (step.tasks < step.node_count)
@@ -168,6 +197,10 @@ void layout_choose_shape(void)
     usable.cpus_per_task =
         !request.cpus_per_task && srun_number_in("SLURM_CPUS_PER_TASK") ? srun_number_in("SLURM_CPUS_PER_TASK") : cpus;
     distribute();
+    uint32_t fullest = 0; /* which exceeds `most` with an arbitrary distribution */
+    for (uint32_t position = 0; position < step.node_count; position++)
+        fullest = (uint32_t)larger(fullest, step.node_tasks[position]);
+    refuse_excess(step.tasks, fullest);
 }
 
 /* ---- the nodes ---- */
@@ -195,11 +228,12 @@ bool layout_choose_nodes(const uint32_t *held, uint16_t *own_out, struct step_re
 {
     uint32_t all[CLUSTER_NODES_MAX];
     const uint32_t count = layout_job_nodes(all);
+    const struct positions positions = positions_in(all, count);
     struct sched_step_node *nodes = resize(NULL, usable.count * sizeof *nodes);
     struct sched_step_part *parts = resize(NULL, step.node_count * sizeof *parts);
     uint64_t *cpus = resize(NULL, step.node_count * sizeof *cpus);
     for (uint32_t i = 0; i < usable.count; i++) {
-        const uint32_t position = position_in(all, count, usable.nodes[i]);
+        const uint32_t position = positions.of[usable.nodes[i]];
         nodes[i] = (struct sched_step_node){usable.nodes[i], job_cpus(position), held[position]};
     }
     for (uint32_t i = 0; i < step.node_count; i++)
@@ -216,7 +250,7 @@ bool layout_choose_nodes(const uint32_t *held, uint16_t *own_out, struct step_re
     record->cpus = 0;
     for (uint32_t i = 0; fits && i < step.node_count; i++) {
         step.nodes[i] = parts[i].node;
-        own_out[position_in(all, count, parts[i].node)] = step.holds_cpus ? (uint16_t)parts[i].cpus : 0;
+        own_out[positions.of[parts[i].node]] = step.holds_cpus ? (uint16_t)parts[i].cpus : 0;
         record->cpus += parts[i].cpus;
         node_set_add(&chosen, parts[i].node);
     }

@@ -4,16 +4,17 @@
 #include "srun.h"
 
 #include <base/saved_text.h>
+#include <base/vector.h>
 #include <ctype.h>
 
 #include "slurm/submit/submit.h"
 
 #define BLANKS " \t"
 
-static struct program_line {
+struct program_line {
     const char *ranks, *command;
-} * lines;
-static size_t line_count;
+};
+static VECTOR(struct program_line) lines;
 
 /* False: the list is invalid here, or has ended. */
 static bool next_range(const char **list, unsigned long *first, unsigned long *last)
@@ -86,33 +87,53 @@ uint32_t programs_parse(const char *path, const char *text)
         if (!command || !expand(command, 0, 0, out))
             slurm_die("%s: the line for %s has no program, or an unterminated quote", path, ranks);
         (void)collect_end(out);
-        lines = resize(lines, (line_count + 1) * sizeof *lines);
-        lines[line_count++] = (struct program_line){ranks, command};
+        *VECTOR_ADD(&lines, resize) = (struct program_line){ranks, command};
     }
     return (uint32_t)tasks;
+}
+
+static _Noreturn void lacks_program(uint32_t rank)
+{
+    slurm_die("the file of --multi-prog has no program for task %u", rank);
 }
 
 static const char *command_of(uint32_t rank, uint32_t *offset_out)
 {
     unsigned long first, last;
-    for (size_t i = 0; i < line_count; i++) {
-        const char *rest = lines[i].ranks;
+    for (size_t i = 0; i < lines.count; i++) {
+        const char *rest = lines.at[i].ranks;
         *offset_out = rank;
         if (*rest == '*')
-            return lines[i].command;
+            return lines.at[i].command;
         for (unsigned long before = 0; next_range(&rest, &first, &last); before += last - first + 1) {
             *offset_out = (uint32_t)(before + rank - first);
             if (rank >= first && rank <= last)
-                return lines[i].command;
+                return lines.at[i].command;
         }
     }
-    slurm_die("the file of --multi-prog has no program for task %u", rank);
+    lacks_program(rank);
 }
 
+/* A file can have a line for each rank, so it is read once, and not for each rank. */
 void programs_check(void)
 {
-    for (uint32_t rank = 0, offset; rank < step.tasks; rank++)
-        (void)command_of(rank, &offset);
+    uint32_t *reach = memset(resize(NULL, step.tasks * sizeof *reach), 0, step.tasks * sizeof *reach);
+    unsigned long first, last; /* `reach` has the end of the longest range that begins at a rank */
+    for (size_t i = 0; i < lines.count; i++) {
+        const char *rest = lines.at[i].ranks;
+        if (*rest == '*')
+            reach[0] = step.tasks;
+        while (next_range(&rest, &first, &last))
+            if (first < step.tasks && last >= reach[first])
+                reach[first] = (uint32_t)last + 1;
+    }
+    for (uint32_t rank = 0, end = 0; rank < step.tasks; rank++) {
+        if (reach[rank] > end)
+            end = reach[rank];
+        if (rank >= end)
+            lacks_program(rank);
+    }
+    free(reach);
 }
 
 char **programs_words(uint32_t rank, char **arguments)

@@ -1,10 +1,30 @@
 /* From tasks, CPUs and memory to a number of nodes. An allocation reserves the same on each of its nodes. */
 #include "waiting.h"
 
+#include <base/compare.h>
+#include <base/process_table.h>
+#include <base/shares.h>
 #include <sched/node_ranges.h>
 
-#define NOT_AVAILABLE "Requested node configuration is not available"
-#define CPUS_MAX      4096u
+#define NOT_AVAILABLE   "Requested node configuration is not available"
+#define CPUS_MAX        4096u
+#define OTHER_PROCESSES 40u /* the script, srun and the agent, and the entries that a node keeps for new sessions */
+
+uint32_t shape_node_tasks_max(void)
+{
+    const struct share_use use = {.capacity = PROCESS_TABLE_MAX, .used = OTHER_PROCESSES, .held = OTHER_PROCESSES};
+    return (uint32_t)share_left(slurm_own_user(), use);
+}
+
+const char *shape_excess(uint64_t tasks, uint32_t most)
+{
+    if (tasks > JOB_TASKS_MAX)
+        return brief_text("%llu tasks are too many: a job has at most %u", (unsigned long long)tasks, JOB_TASKS_MAX);
+    if (most > shape_node_tasks_max())
+        return brief_text("%u tasks on one node are too many: your share of its processes allows %u", most,
+                          shape_node_tasks_max());
+    return NULL;
+}
 
 static struct node_set nodes_with(const char *constraint)
 {
@@ -104,9 +124,16 @@ static void fit_to(struct slurm_shape *shape, uint32_t nodes)
     shape->node_mib = size_of("--mem", request.mem) + size_of("--mem-per-cpu", request.mem_per_cpu) * shape->node_cpus;
 }
 
+static const char *excess_of(const struct slurm_shape *shape)
+{
+    return shape_excess(shape->tasks, tasks_on_node(shape->tasks, shape->nodes, 0));
+}
+
 static _Noreturn void refuse(const struct slurm_shape *shape, const struct node_set *eligible, uint32_t cpus)
 {
     const uint32_t count = node_set_count(eligible);
+    if (count_fitting(eligible, cpus, shape->node_mib) >= shape->nodes)
+        slurm_submission_fails(excess_of(shape));
     if (count < shape->nodes)
         slurm_error("Node count specification invalid: the job needs %u, and may use %u", shape->nodes, count);
     else if (count_fitting(eligible, cpus, 0) < shape->nodes)
@@ -167,12 +194,13 @@ struct slurm_shape shape_choose(struct sched_draft *draft, struct node_set parti
     }
     for (fit_to(&shape, min);; fit_to(&shape, shape.nodes + 1)) {
         const uint32_t cpus = sched_draft_has(draft, "cpu") ? 0 : shape.node_cpus;
-        if (count_fitting(&eligible, cpus, shape.node_mib) >= shape.nodes)
+        if (!excess_of(&shape) && count_fitting(&eligible, cpus, shape.node_mib) >= shape.nodes)
             break;
         if (shape.nodes >= max || shape.nodes >= usable || shape.nodes >= shape.tasks)
             refuse(&shape, &eligible, cpus);
     }
+    max = (uint32_t)smaller(smaller(max, most), JOB_TASKS_MAX / tasks_on_node(shape.tasks, shape.nodes, 0));
     if (shape.nodes == min && min < max && min < usable && may_grow(draft))
-        shape.max_nodes = max < most ? max : most;
+        shape.max_nodes = max;
     return shape;
 }
