@@ -11,6 +11,8 @@ SELECTIONS = {
         ("peers/all", "get, 32 clients, per s", "Linearizable gets, 32 clients, per s"),
         ("peers/all", "Leader power cut to next put, µs", "From the leader's power cut to the next put, µs"),
         ("jobs/slurm", "`sbatch --array` with output files, tasks per second", "Array tasks with output files, per s"),
+        ("jobs/srun", "`srun -n 64 true` in an allocation, median s", "`srun -n 64 true`, s"),
+        ("scale/large-job", "128,000 ranks start and exchange keys, s", "128,000 ranks on 1,000 simulated nodes start and exchange keys, s"),
         ("fs/peer", "write, MiB/s", "Writing a replicated file, MiB/s"),
         ("peers/all", "TCP bulk, Mbit/s", "TCP stream, Mbit/s"),
         ("linux/mpi", "MPI ping-pong between two nodes, one way, ms", "MPI message between two nodes, ms"),
@@ -81,6 +83,14 @@ SELECTIONS = {
         ("scale/1000-nodes", "It returns after a power cut of all, s", "It returns after a power cut of all nodes, s"),
         ("scale/1000-nodes", "A dead node's locks are free, s", "A dead node's locks are free, s"),
         ("scale/1000-nodes", "The leader's core when idle, %", "Use of the leader's core when idle, %"),
+    ],
+    "large-job": [
+        ("scale/large-job", "128,000 ranks start and exchange keys, s", "128,000 ranks start and exchange keys, s"),
+        ("scale/large-job", "The same with one node 10 times slower, s", "The same with one node 10 times slower, s"),
+        ("scale/large-job", "The step has ended after losing a node halfway, s", "A step that loses a node halfway has ended, s"),
+        ("scale/large-job", "Live: Raft entries for each rank", "Raft entries for each rank, in the live guest"),
+        ("scale/large-job", "`srun`'s memory, 1,000 nodes against 32", "`srun`'s memory, 1,000 nodes against 32"),
+        ("scale/large-job", "Bytes that `srun` sends, 1,000 nodes against 32", "Bytes that `srun` sends, 1,000 nodes against 32"),
     ],
     "system": [
         ("speed/ipc", "Call and reply, instructions", "IPC call and reply, instructions"),

@@ -47,7 +47,7 @@ class Guest:
             if line.startswith(END):
                 raise RuntimeError(f"a command failed on Linux: {text.strip()}")
             text += line
-        raise RuntimeError(f"a Linux guest stopped; see {self.console}")
+        raise RuntimeError(f"a Linux guest stopped after {text!r}; see {self.console}")
 
     def close(self) -> None:
         self.process.kill()

@@ -186,4 +186,5 @@ bench-nfs: setup-test setup-bench build
 	@PYTHONPATH=tools:tests/system/support:tests/system/site $(PYTHON) -m shoalbench.nfs
 
 bench-age: $(SIZE_FILES)
+bench-scale: build $(SIZE_FILES) $(BUILD)/sim/steps
 bench-jobs: $(SIZE_FILES) $(BUILD)/release-0.5.stamp

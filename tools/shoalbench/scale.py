@@ -11,7 +11,7 @@ from pathlib import Path
 
 from shoalcluster import paths
 
-from . import harness, scale_jobs
+from . import harness, large_job, scale_jobs
 from .kind import Kind
 from .row import Row
 
@@ -73,6 +73,7 @@ def draw() -> None:
 def main() -> int:
     parts: dict[str, harness.Part] = {f"{size}-nodes": functools.partial(rows, size) for size in SIZES}
     parts["placing"] = scale_jobs.placing
+    parts["large-job"] = large_job.rows
     options = harness.parse_with_parts(argparse.ArgumentParser(description=__doc__), parts)
     status = harness.run("scale", parts, options.parts)
     if measured:

@@ -48,4 +48,4 @@ def shoal_step_seconds() -> float:
 
 def against_slurm() -> Iterator[Row]:
     ours, theirs = shoal_step_seconds(), slurm_step_seconds()
-    yield Row(f"`srun -n {TASKS} true` in an allocation, median s", ours, "ratio at most", 1, theirs, kind=Kind.TIME)
+    yield Row(f"`srun -n {TASKS} true` in an allocation, median s", ours, "ratio at most", 0.15, theirs, kind=Kind.TIME)

@@ -3,16 +3,20 @@
  *   --key-bytes, --agent-ns, --rank-ns, --slow (the factor for one node) and --lose-at-ms (one node). */
 #include "sim.h"
 
+#include <abi/cluster.h>
 #include <abi/info.h>
+#include <abi/job.h>
 #include <abi/node_set.h>
 #include <base/time_units.h>
+#include <sched/step.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #define RANDOM_NODES_MAX 150u
 
-/* 10 Gbit/s are 0.8 ns for a byte, and the cipher and the copies take about as long again. */
+/* 10 Gbit/s are 0.8 ns for a byte, and the cipher and the copies take about as long again.
+ * `make bench-scale` replaces the prices of an agent and a rank with those of a live guest. */
 static const struct scenario plain = {.prices = {.agent_ns = NS_PER_MS,
                                                  .rank_ns = NS_PER_MS,
                                                  .key_ns = 200,
@@ -111,6 +115,13 @@ static uint64_t option(char **words, const char *name, uint64_t otherwise)
     return otherwise;
 }
 
+/* What srun keeps for each node outside lib/agent: its task, its rows as a member and in the scheduler, and its entries
+ * in the arrays of srun_layout.c and root.c. */
+#define NODE_ROWS_BYTES                                                                                                \
+    (sizeof(struct task_row) + sizeof(struct cluster_node) + sizeof(struct job_node_row) +                             \
+     sizeof(struct sched_step_node) + sizeof(struct sched_step_part) + sizeof(struct agent_site) + sizeof(uint64_t) +  \
+     3 * sizeof(uint32_t))
+
 static void measure_job(uint32_t nodes, uint32_t each, char **options)
 {
     struct scenario s = plain;
@@ -131,6 +142,7 @@ static void measure_job(uint32_t nodes, uint32_t each, char **options)
     printf("figure root_sent_bytes %llu\nfigure root_heap_bytes %llu\nfigure root_events %llu\nfigure commits %u\n",
            (unsigned long long)job.step.root_sent_bytes, (unsigned long long)job.step.root_peak_bytes,
            (unsigned long long)job.step.root_events, job.commits);
+    printf("figure root_rows_bytes %zu\n", nodes * NODE_ROWS_BYTES);
     agent_layout_free(&s.layout);
 }
 
