@@ -43,18 +43,22 @@ def steps(sh, job, fields="State,ExitCode"):
 
 
 def test_a_job_finishes_while_data_is_full_and_its_steps_follow(sh):
-    """Comes first, so that no space returns by itself."""
+    """Comes first, so that no space returns by itself. But a job frees its script, which can make room for a name."""
     job = submit(sh, "-H -o /dev/null", "for i in $(seq 20); do srun true; done")
     sh("touch /data/w/old")
-    writers = {submit(sh, f"-H -o {name}", "seq 99999"): code for name, code in (("old", "1:0"), ("new", "0:53"))}
+    old, new = (submit(sh, f"-H -o {name}", "seq 99999") for name in ("old", "new"))
     for size in "1M", "64k", "16k", "4k", "1k":  # A failed write leaves the space that was too small for it.
         assert "No space left" in sh(f"i=0; while dd if=/dev/zero of=/data/w/fill{size}$i bs={size} count=1 conv=fsync; "
                                      "do i=$((i+1)); done")
-    sh(f"scontrol release {job}; job wait {job}")
-    assert len(steps(sh, job)) < 20
-    for writer, code in writers.items():
+    assert "No space left" in sh("i=0; while touch /data/w/$i.; do i=$((i+1)); done")
+
+    def expect_failure(writer, code):
         assert "/data was full" in sh(f"scontrol release {writer}; ! job wait {writer}")
         assert sh(f"sacct -nXP -j {writer} -o State,ExitCode") == f"FAILED|{code}\n"
+    expect_failure(new, "0:53")  # Its script stays for the other writer.
+    sh(f"scontrol release {job}; job wait {job}")
+    assert len(steps(sh, job)) < 20
+    expect_failure(old, "1:0")
     sh("rm /data/w/fill*")
     sh.until(lambda: steps(sh, job) == [f"{n}|COMPLETED|0:0" for n in range(20)], "the steps are stored")
 
