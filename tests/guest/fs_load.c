@@ -3,6 +3,7 @@
  *     fs_load write|read FILE MIB          a checked pattern; prints "MODE COUNT MICROSECONDS"
  *     fs_load create|stat DIRECTORY COUNT [PROCESSES]  files of 1,000 bytes
  *     fs_load stream|verify DIRECTORY COUNT  files of varying size; `stream` prints each number once it is closed
+ *     fs_load ranks DIRECTORY KIB PROCESSES  each writes its own file in pieces of 4 KiB, and all begin together
  *     fs_load count FILE TIMES             increments a number under flock
  */
 #include <err.h>
@@ -86,6 +87,40 @@ static void steps(const char *mode, const char *path, unsigned long count, unsig
             exit(1);
 }
 
+/* A rank ends its part of `opened` once it has its file, and begins when all have. */
+static void run_rank(const char *path, unsigned long rank, unsigned long kib, const int opened[2])
+{
+    static char piece[4096] = "x", name[1024];
+    snprintf(name, sizeof name, "%s/file%lu", path, rank);
+    int fd = open(name, O_WRONLY | O_CREAT, 0644);
+    if (fd < 0 || close(opened[1]) || read(opened[0], piece, 1))
+        err(1, "%s", name);
+    for (unsigned long done = 0; done < kib; done += sizeof piece / 1024)
+        if (write(fd, piece, sizeof piece) != sizeof piece)
+            err(1, "%s", name);
+    if (close(fd))
+        err(1, "%s", name);
+    exit(0);
+}
+
+static void run_ranks(const char *path, unsigned long kib, unsigned long processes)
+{
+    int opened[2];
+    if (pipe(opened))
+        err(1, "pipe");
+    for (unsigned long rank = 0; rank < processes; rank++) {
+        const pid_t child = fork();
+        if (child < 0)
+            err(1, "fork");
+        if (child == 0)
+            run_rank(path, rank, kib, opened);
+    }
+    close(opened[1]);
+    for (int status; wait(&status) > 0;)
+        if (status)
+            exit(1);
+}
+
 static long microseconds(void)
 {
     struct timespec now;
@@ -101,6 +136,8 @@ int main(int argc, char **argv)
     long started = microseconds();
     if (!strcmp(argv[1], "write") || !strcmp(argv[1], "read"))
         transfer(argv[2], (uint64_t)count << 20, !strcmp(argv[1], "write"));
+    else if (!strcmp(argv[1], "ranks") && argc == 5)
+        run_ranks(argv[2], count, strtoul(argv[4], NULL, 10));
     else
         steps(argv[1], argv[2], count, argc == 5 ? strtoul(argv[4], NULL, 10) : 1);
     printf("%s %lu %ld\n", argv[1], count, microseconds() - started);

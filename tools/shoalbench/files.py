@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterator
 from shoalcluster import paths
 from shoalcluster.client import Cluster
 
-from . import backup, fleet, harness, linux_cluster, moosefs, shared_files, small_files, snapshots
+from . import backup, fleet, harness, linux_cluster, many_writers, moosefs, shared_files, small_files, snapshots
 from .kind import Kind
 from .row import Row
 
@@ -108,6 +108,11 @@ def measure_shared(divide: int) -> Iterator[Row]:
         yield from shared_files.measure(cluster, divide)
 
 
+def measure_on(memory: int, part: Callable[[Cluster], Iterator[Row]], direct: bool = True) -> Iterator[Row]:
+    with running(memory, direct=direct) as cluster:
+        yield from part(cluster)
+
+
 def write_with_delays(run: Callable[[int, str], str], set_delay: Callable[[int], object], mebibytes: int) -> list[float]:
     """Without and with the delay: medians of three alternating writes."""
     rates: dict[int, list[float]] = {0: [], LINK_DELAY_MS: []}
@@ -139,7 +144,7 @@ def compare_delays(mebibytes: int, with_peer: bool) -> Iterator[Row]:
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--only", choices=("peer", "small", *small_files.PARTS, "scale", "backup", "snapshots", "delay",
-                                           "shared"),
+                                           "shared", "writers", "write-back"),
                         help="`small` has the parts " + ", ".join(small_files.PARTS))
     parser.add_argument("--release", default=os.path.join(paths.build_folder(), "release-0.2", "build"),
                         help="the build folder of release 0.2")
@@ -162,7 +167,9 @@ def main() -> int:
               "snapshots": lambda: measure_snapshots(options.before_snapshots, options.divide),
               "backup": lambda: backup.measure(functools.partial(running, 256), *size(64, 1600)),
               "delay": lambda: compare_delays(size(16, 0)[0], not options.no_moosefs),
-              "shared": lambda: measure_shared(options.divide)}
+              "shared": lambda: measure_shared(options.divide),
+              "writers": lambda: measure_on(1024, many_writers.count_flushes),
+              "write-back": lambda: measure_on(256, many_writers.count_lost_files, direct=False)}
     return harness.run("fs", parts, small_files.PARTS if options.only == "small" else options.only and [options.only],
                        workload=harness.workload_of(parser, options, "no_moosefs"))
 

@@ -34,6 +34,8 @@ void check_text(const char *path, const char *text);
 
 /* ---- server.c ---- */
 
+extern uint32_t calls_without_worker; /* that found all busy, and would have waited in the kernel */
+
 void server_start(uint32_t node); /* all handles end */
 void server_restart(void);        /* on node 1. Memories stay, and so do the old server's handles to them */
 void clear_section(char *start, const char *end);

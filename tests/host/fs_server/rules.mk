@@ -1,7 +1,7 @@
 # The file server's request handlers and the mover's undo, on the simulator's sanitized objects; see machine.h.
 #   make sim-undo [SEEDS=N] [SEED=FIRST]   more seeds of test_undo_model.c, without sanitizers
 #   make mutants-undo [ONLY=PART]          it must find every mutant of tests/host/fs_server/mutants
-FS_HANDLERS := $(addprefix $(FS)/server/,events.c main.c name_space.c watched.c) $(wildcard $(FS)/server/paging/*.c) \
+FS_HANDLERS := $(addprefix $(FS)/server/,events.c main.c name_space.c watched.c workers.c) $(wildcard $(FS)/server/paging/*.c) \
   $(addprefix $(FS)/server/requests/,binds.c lock_waiters.c lockers.c refusals.c released.c serve_files.c serve_locks.c \
     serve_paths.c serve_quotas.c serve_recovery.c)
 FS_UNDO := $(filter-out %_files.c,$(wildcard user/bin/mover/data/*.c)) $(addprefix user/bin/mover/,map.c records.c) \
@@ -19,7 +19,7 @@ FS_AS_MOVER := -DIS_MOVER $(FS_AS_SERVER)
 FS_AS_MAIN := -Dmain=server_main -Dfs_create=keep_simulated_fs -Wno-missing-prototypes -Wno-return-type
 HOST_FLAGS_fs_server = -O0 $(FS_TEST_FLAGS)
 HOST_NEEDS_fs_server := $(IDL_STAMP) $(THIRD)/xxhash/src.stamp $(THIRD)/bearssl/src.stamp
-HOST_LIBS_fs_server := -lsqlite3 -Wl,--gc-sections $(addprefix -Xlinker --wrap=,os_serve file_write)
+HOST_LIBS_fs_server := -lsqlite3 -Wl,--gc-sections $(addprefix -Xlinker --wrap=,os_serve os_call file_write)
 $(HOST_OUT)/fs_server/obj/$(FS)/server/main.o: HOST_FLAGS_fs_server += $(FS_AS_MAIN)
 $(FS_HANDLERS:%.c=$(HOST_OUT)/fs_server/obj/%.o): HOST_FLAGS_fs_server += $(FS_AS_SERVER)
 $(FS_UNDO:%.c=$(HOST_OUT)/fs_server/obj/%.o): HOST_FLAGS_fs_server += $(FS_AS_MOVER)

@@ -12,9 +12,15 @@
 #include <pager/fault_loop.h>
 
 __typeof__(os_serve) __real_os_serve, __wrap_os_serve;
+__typeof__(os_call) __wrap_os_call;
 int server_main(void);
 
-static const struct server *served;
+static struct pooled {
+    const struct server *server;
+    uint32_t calls;
+} pool[64];
+static uint32_t pool_size;
+uint32_t calls_without_worker;
 static handle_t system_object;
 
 handle_t server_endpoint(uint32_t id)
@@ -37,15 +43,31 @@ static void stop_serving(struct server *s)
 
 static void receive_one(void)
 {
-    struct server server = *served;
+    struct pooled *worker = pool;
+    while (worker->calls && worker < pool + pool_size - 1)
+        worker++;
+    if (worker->calls++)
+        calls_without_worker++;
+    struct server server = *worker->server;
     server.after = stop_serving;
     OK(__real_os_serve(&server));
+    worker->calls--;
+}
+
+/* Only a caller without a deadline waits for a call that the server answers later. */
+err_t __wrap_os_call(handle_t endpoint, struct message *m, uint64_t deadline)
+{
+    struct ipc_call *call = ipc_begin(endpoint, m);
+    while (deadline == NEVER && !ipc_has_ended(call))
+        pause_for(MILLISECOND);
+    return ipc_finish(call, m, deadline);
 }
 
 /* A worker only shows what it would serve. */
 err_t __wrap_os_serve(struct server *s)
 {
-    served = s;
+    CHECK(pool_size < sizeof pool / sizeof *pool);
+    pool[pool_size++] = (struct pooled){.server = s};
     endpoint_serve_inline(s->endpoint, receive_one);
     for (;;)
         pause_for(1000 * SECOND);
@@ -88,10 +110,10 @@ static void start_process(uint32_t node)
     extern char __start_server_bss[], __stop_server_bss[];
     clear_section(__start_server_bss, __stop_server_bss);
     system_object = starts = 0;
-    served = NULL;
+    pool_size = 0;
     served_fs = on(node);
     spawn(&the_fs, run_main);
-    while (!served)
+    while (!pool_size)
         pause_for(MILLISECOND);
 }
 

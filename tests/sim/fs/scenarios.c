@@ -121,6 +121,7 @@ static err_t commit_after_collection(struct slice data, bool is_hidden)
     OK(opener_open(on(3), "file", OPEN_WRITE | OPEN_CREATE, 0644, NO_FENCE, &o));
     OK(opener_write(&o, 0, data, NO_ORIGIN));
     mutex_lock(&o.file->mutex);
+    OK(uploads_wait(on(3), &o.file->uploads));
     pause_for(SECOND);
     world.delay_of = is_hidden ? hide_open_files : NULL;
     for (uint32_t i = 0; i < 2; i++) { /* a store that loses the race for the new generation keeps its copy */

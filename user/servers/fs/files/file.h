@@ -10,8 +10,9 @@
 
 #include <base/list.h>
 
-#define FILE_SIZE_KEPT UINT64_MAX /* for file_resize and file_commit_chosen */
-#define OFFSET_UNKNOWN UINT64_MAX
+#define FILE_SIZE_KEPT   UINT64_MAX /* for file_resize and file_commit_chosen */
+#define OFFSET_UNKNOWN   UINT64_MAX
+#define WRITE_BACK_ROUND (SECOND / 2)
 
 struct byte_range {
     uint32_t start, end;

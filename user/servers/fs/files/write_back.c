@@ -4,13 +4,12 @@
  *    a file that has to wait holds up no other.
  * 2. The buffers follow the server's memory. All servers together buffer at most half of the space that accounts must
  *    leave free, so what an account was allowed to write still fits when it is committed.
- * 3. While a round leaves files to the next one, or a store is nearly full, only the least of buffers is allowed. */
+ * 3. While a store is nearly full, a node buffers only as much as one file may. */
 #include "files/accounts/reserve.h"
 #include "files/accounts/usage.h"
 #include "files/file.h"
 
-#define ROUND_TIME       (SECOND / 2)
-#define BUFFERS_SHARE    8u         /* of the server's memory */
+#define BUFFERS_SHARE    4u         /* of the server's memory */
 #define BYTES_FOR_A_TASK (1u << 20) /* the same */
 #define TASKS_MIN        4u
 #define TASKS_MAX        256u
@@ -23,7 +22,7 @@ static void limit_buffers(struct fs *fs)
         bytes += members->at[i].weight * (uint64_t)WEIGHT_UNIT / members_replicas(members);
     const uint64_t reserve = bytes - reserve_deduct(bytes, bytes);
     fs->files->buffered_bytes_max = smaller(host_memory_bytes() / BUFFERS_SHARE, reserve / 2 / fs_writers(fs));
-    if (fs->files->due.bytes || host_now() < fs->accounts->warned_until)
+    if (host_now() < fs->accounts->warned_until)
         fs->files->buffered_bytes_max = 0;
 }
 
@@ -63,7 +62,7 @@ void write_back_task(struct fs *fs, void *unused)
 {
     struct files *files = fs->files;
     const uint64_t tasks_max = smaller(larger(host_memory_bytes() / BYTES_FOR_A_TASK, TASKS_MIN), TASKS_MAX);
-    for (;; pause_for(ROUND_TIME)) {
+    for (;; pause_for(WRITE_BACK_ROUND)) {
         bool has_work = false;
         limit_buffers(fs);
         array_free(&files->due);

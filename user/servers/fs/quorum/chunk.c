@@ -3,7 +3,12 @@
  * 1. An id is used for one content only. Any copy whose checksum is right is therefore current, and a read needs no
  *    quorum.
  * 2. A chunk is durable on a quorum before an inode names it.
- * 3. A chunk is deleted only when no inode names it or ever can (heal/collect.c). */
+ * 3. A chunk is deleted only when no inode names it or ever can (heal/collect.c).
+ * 4. The uploads of all tasks share one *window*, which bounds the queues of the links and the stores. They are sent in
+ *    *bursts* that share a flush: when half a window is unsent, or when a task waits for its own and no earlier burst
+ * of others is in flight.
+ * 5. An upload *lands* when its replicas have answered or are late. Any task may see to that. Only its owner repeats
+ *    one that has failed. */
 #include "quorum/chunk.h"
 #include "quorum/fanout.h"
 #include "quorum/garbage.h"
@@ -11,13 +16,16 @@
 #include "store/drives.h"
 
 #define UPLOAD_TIME        (HEDGE_DELAY / 2)
+#define FETCHES_MAX        32u    /* beside the prefetches; the replies must fit the queue of the smallest peer */
 #define PREFETCH_KEPT      SECOND /* at least, so that many readers do not displace each other's */
 #define STRAGGLER_PATIENCE (2 * SECOND)
 
 struct upload {
-    struct upload *next;
-    struct fanout put;
-    bool lingers; /* its replicas wait for another request before they flush */
+    struct upload *next;   /* of its owner */
+    struct uploads *owner; /* NULL: it is finished */
+    struct list place;     /* in the window; unlinked once it has landed */
+    uint32_t refs;
+    struct fanout put; /* only its body until it is sent */
 };
 
 static uint64_t id_of(const struct buffer *chunk)
@@ -79,31 +87,90 @@ static err_t finish_put(struct fanout *put)
     return fanout_with(put, E_FULL) & put->placement.config.current ? E_FULL : E_OK;
 }
 
-/* Any request will do. */
-static void end_lingering(struct fs *fs, const struct uploads *uploads)
+static uint32_t window_size(const struct fs *fs)
 {
+    return UPLOADS_MIN + fs->chunks->extra_uploads;
+}
+
+/* A replica lingers after each upload, and flushes once any other request follows. */
+static void send_burst(struct fs *fs)
+{
+    struct list *window = &fs->chunks->window, *first = window;
     struct array told = {0};
-    for (struct upload *upload = uploads->first; upload; upload = upload->next) {
-        struct rpc_header header = {
-            .op = RPC_HAS, .epoch = upload->put.header.epoch, .object = upload->put.header.object};
-        for (uint32_t i = 0; upload->lingers && i < upload->put.placement.count; i++) {
-            header.store = upload->put.placement.replicas[i].store;
+    for (; fs->chunks->unsent; fs->chunks->unsent--)
+        first = first->prev;
+    for (struct list *place = first; place != window; place = place->next) {
+        struct fanout *put = &container_of(place, struct upload, place)->put;
+        start_put(put, fs, put->body, true);
+    }
+    for (struct list *place = first; place != window; place = place->next) {
+        const struct fanout *put = &container_of(place, struct upload, place)->put;
+        struct rpc_header header = {.op = RPC_HAS, .epoch = put->header.epoch, .object = put->header.object};
+        for (uint32_t i = 0; i < put->placement.count; i++) {
+            header.store = put->placement.replicas[i].store;
             if (ids_contain(array_slice(&told), header.store))
                 continue;
             array_add(&told, SLICE_OF(header.store));
-            rpc_notify(fs, upload->put.placement.replicas[i].node, header, NULL);
+            rpc_notify(fs, put->placement.replicas[i].node, header, NULL);
         }
-        upload->lingers = false;
     }
     array_free(&told);
+}
+
+static void upload_drop(struct upload *upload)
+{
+    if (--upload->refs)
+        return;
+    fanout_end(&upload->put);
+    release(upload);
+}
+
+static void disown(struct upload *upload)
+{
+    if (!upload->owner)
+        return;
+    struct upload **link = &upload->owner->first;
+    while (*link != upload)
+        link = &(*link)->next;
+    *link = upload->next;
+    upload->owner = NULL;
+    ASSERT(upload->refs > 1);
+    upload->refs--;
+}
+
+/* Other requests queue behind the uploads. So the window grows only while none is awaited beyond UPLOAD_TIME. The
+ * caller has a reference. */
+static void land(struct fs *fs, struct upload *upload)
+{
+    struct chunks *chunks = fs->chunks;
+    struct fanout *put = &upload->put;
+    if (!put->sent)
+        send_burst(fs);
+    const uint32_t pending = fanout_pending(put);
+    const err_t err = fanout_wait_quorum(put);
+    if (!err)
+        fanout_wait_responsive(put, host_now() + STRAGGLER_PATIENCE);
+    if (fanout_pending(put) != pending)
+        chunks->waited_at = host_now();
+    if (!list_linked(&upload->place))
+        return;
+    list_remove(&upload->place);
+    chunks->uploading--;
+    if (err || chunks->waited_at > put->started + UPLOAD_TIME)
+        chunks->extra_uploads -= smaller(chunks->extra_uploads, 1);
+    else if (window_size(fs) < uploads_max())
+        chunks->extra_uploads++;
+    if (!err && !(fanout_with(put, E_FULL) & put->placement.config.current))
+        disown(upload);
 }
 
 static void finish_oldest(struct fs *fs, struct uploads *uploads)
 {
     struct upload *upload = uploads->first;
-    if (upload->lingers)
-        end_lingering(fs, uploads);
-    if (!uploads->err) {
+    upload->refs++;
+    if (list_linked(&upload->place))
+        land(fs, upload);
+    if (upload->owner && !uploads->err) {
         uploads->err = finish_put(&upload->put);
         if (uploads->err == E_FULL && !uploads->is_impatient) {
             reaper_flush(fs);
@@ -111,47 +178,68 @@ static void finish_oldest(struct fs *fs, struct uploads *uploads)
             uploads->err = finish_put(&upload->put);
         }
     }
-    uploads->first = upload->next;
-    fs->chunks->uploading--;
-    fanout_end(&upload->put);
-    release(upload);
+    disown(upload);
+    upload_drop(upload);
 }
 
-/* Other requests queue behind the uploads. So more may be in flight only while each is done within UPLOAD_TIME. */
+static struct upload *oldest_upload(const struct fs *fs)
+{
+    ASSERT(fs->chunks->uploading > 0);
+    return container_of(fs->chunks->window.next, struct upload, place);
+}
+
+static void land_oldest(struct fs *fs)
+{
+    struct upload *oldest = oldest_upload(fs);
+    oldest->refs++;
+    land(fs, oldest);
+    upload_drop(oldest);
+}
+
 static void make_room(struct fs *fs, struct uploads *uploads)
 {
-    uint32_t *extra = &fs->chunks->extra_uploads;
-    while (uploads->first && fs->chunks->uploading > UPLOADS_MIN + *extra) {
-        const uint64_t started = uploads->first->put.started;
-        finish_oldest(fs, uploads);
-        if (host_now() - started > UPLOAD_TIME) {
-            if (*extra > 0)
-                (*extra)--;
-        } else if (UPLOADS_MIN + *extra < uploads_max()) {
-            ++*extra;
-        }
+    for (;;) {
+        while (uploads->first && !list_linked(&uploads->first->place))
+            finish_oldest(fs, uploads);
+        if (fs->chunks->uploading < window_size(fs))
+            return;
+        land_oldest(fs);
     }
+}
+
+static bool has_unsent(const struct uploads *uploads)
+{
+    const struct upload *upload = uploads->first;
+    while (upload && upload->put.sent)
+        upload = upload->next;
+    return upload != NULL;
 }
 
 void uploads_add(struct fs *fs, struct uploads *uploads, struct buffer *chunk)
 {
-    struct upload **link = &uploads->first;
-    uint32_t lingering = 1;
-    for (; *link; link = &(*link)->next)
-        lingering += (*link)->lingers;
-    *link = allocate(sizeof **link);
-    (*link)->lingers = true;
+    struct upload *upload = allocate(sizeof *upload), **link = &uploads->first;
+    make_room(fs, uploads);
+    while (*link)
+        link = &(*link)->next;
+    *link = upload;
+    upload->owner = uploads;
+    upload->refs = 1;
+    upload->put.body = chunk;
+    list_append(&fs->chunks->window, &upload->place);
     fs->chunks->uploading++;
     cache_promote(fs, chunk, CACHED_CHUNKS - 1);
-    start_put(&(*link)->put, fs, chunk, true);
-    if (lingering >= (UPLOADS_MIN + fs->chunks->extra_uploads) / 2)
-        end_lingering(fs, uploads);
-    make_room(fs, uploads);
+    if (chunk_data(chunk).bytes < CHUNK_BYTES) /* the file's next commit is likely to read it */
+        host_cache_put(fs, id_of(chunk), chunk);
+    if (++fs->chunks->unsent >= window_size(fs) / 2 || uploads->is_impatient)
+        send_burst(fs);
 }
 
 err_t uploads_wait(struct fs *fs, struct uploads *uploads)
 {
-    end_lingering(fs, uploads);
+    while (has_unsent(uploads) && oldest_upload(fs)->put.sent && oldest_upload(fs)->owner != uploads)
+        land_oldest(fs);
+    if (has_unsent(uploads))
+        send_burst(fs);
     while (uploads->first)
         finish_oldest(fs, uploads);
     return uploads->err;
@@ -206,9 +294,14 @@ static err_t fetch(struct fs *fs, uint64_t id, bool repairs, struct buffer **chu
     err_t err;
     do {
         struct fanout get;
+        while (fs->chunks->fetching >= FETCHES_MAX)
+            host_wait(&fs->chunks->fetched, DEADLINE_NEVER);
+        fs->chunks->fetching++;
         fanout_begin(&get, fs, RPC_GET, id, NULL);
         err = try_fetch(&get, repairs, chunk);
         fanout_end(&get);
+        fs->chunks->fetching--;
+        host_wake(&fs->chunks->fetched);
     } while (err == E_AGAIN && retry_again(&retry));
     return err == E_AGAIN ? E_IO : err;
 }

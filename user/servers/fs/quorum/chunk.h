@@ -4,6 +4,8 @@
 
 #include "fs.h"
 
+#include <base/list.h>
+
 /* Set in a manifest on the id of a delta, which stands for itself and its base. See files/contents/patch.h. */
 #define CHUNK_DELTA (1ull << 63)
 
@@ -12,8 +14,13 @@
 struct chunks {
     uint32_t stuck_uploads;              /* that have not found a quorum at once */
     struct buffer *cache[CACHED_CHUNKS]; /* most recently used first */
-    uint32_t uploading, extra_uploads;   /* in flight; that may be, beyond the least */
-    struct array prefetched;             /* struct fanout *, the oldest first */
+    struct list window;                  /* the uploads of all tasks that have not landed, the oldest first */
+    uint32_t uploading, unsent;          /* in the window; those at its end */
+    uint32_t extra_uploads;              /* that it may have, beyond the least */
+    uint64_t waited_at;                  /* when a task last ended a wait for an upload */
+    uint32_t fetching;
+    struct event fetched;
+    struct array prefetched; /* struct fanout *, the oldest first */
     uint32_t prefetches;
 };
 
@@ -26,13 +33,13 @@ static inline uint64_t chunk_id(uint64_t reference)
 struct uploads {
     struct upload *first;
     err_t err;         /* the first failure */
-    bool is_impatient; /* on a full disk it does not wait for the reaper */
+    bool is_impatient; /* it waits neither for a burst, nor on a full disk for the reaper */
 };
 
 uint64_t delta_base(const struct buffer *delta);
 struct slice delta_patches(const struct buffer *delta); /* empty for NULL */
 
-/* Takes the chunk. Blocks only while too many are in flight. */
+/* Takes the chunk. It may stay here until uploads_wait. Blocks while the window is full. */
 void uploads_add(struct fs *fs, struct uploads *uploads, struct buffer *chunk);
 /* Returns once all are durable on a quorum. */
 err_t uploads_wait(struct fs *fs, struct uploads *uploads);

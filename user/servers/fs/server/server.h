@@ -67,10 +67,13 @@ void transport_listen(void *unused);
 /* Closes connections to nodes that are down or have restarted, and those made with a dropped key. */
 void transport_review(const struct array *node_states);
 
-/* main.c */
+/* workers.c */
+void workers_run(void); /* the caller becomes the first */
 /* Blocks until badge_close was called for each IPC_CLOSED that the kernel has delivered. */
 void workers_catch_up(uint64_t deadline);
 void *request_scratch(const struct request *r); /* IPC_LENT_MAX bytes, valid until the reply is sent */
+
+/* main.c */
 /* Moves an array's bytes to the scratch memory. */
 const void *request_output(const struct request *r, struct array *bytes, uint32_t *length);
 struct fence request_fence(const struct request *r);
@@ -89,11 +92,12 @@ err_t badge_create(struct opener *opener, handle_t *handle);
 err_t badge_hold(uint64_t badge);
 void badge_note_lock(uint64_t badge, const struct range_lock *lock); /* before it is requested */
 void badge_release(uint64_t badge);
-void badge_close(uint64_t badge); /* its last handle has gone */
+/* Its last handle has gone, and badge_release is to follow. True: that may release locks. */
+bool badge_close(uint64_t badge);
 /* Blocks until the inode's open files that are closed by now have released their locks, or `caller` is closed itself.
  */
 void badges_await_closes(uint64_t inode, uint64_t caller, uint64_t deadline);
-struct opener *badge_opener(uint64_t badge);           /* of one that is held */
+struct opener *badge_opener(uint64_t badge);           /* NULL if it names none */
 struct origin request_origin(const struct request *r); /* of a request on an open file */
 
 /* mirror.c */

@@ -12,6 +12,7 @@ struct holder {
 static const char *const names[RESOURCES] = {
     [RESOURCE_LOCKS] = "file locks in /data",
     [RESOURCE_LOCK_WAITERS] = "calls that wait for file locks in /data",
+    [RESOURCE_PARKED_CALLS] = "waiting calls in /data",
     [RESOURCE_OPEN_FILES] = "open files in /data",
     [RESOURCE_SHARED_MAPS] = "shared mappings of /data",
     [RESOURCE_LENT_MAPS] = "large private mappings of /data",

@@ -8,6 +8,7 @@
 enum resource {
     RESOURCE_LOCKS, /* requests in the cluster's lock table */
     RESOURCE_LOCK_WAITERS,
+    RESOURCE_PARKED_CALLS,
     RESOURCE_OPEN_FILES,
     RESOURCE_SHARED_MAPS,
     RESOURCE_LENT_MAPS,

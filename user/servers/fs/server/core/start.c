@@ -101,6 +101,7 @@ void fs_create(struct fs *fs)
     CREATE(fs->manager);
     CREATE(fs->snapshots);
     list_init(&fs->files->active);
+    list_init(&fs->chunks->window);
     fs->drives = allocate(DRIVES_MAX * sizeof *fs->drives);
     fs->rpc->serve = dispatch_request;
     fs->volume->create = volume_create;

@@ -49,7 +49,8 @@ static struct badge **find(uint64_t badge)
 
 struct opener *badge_opener(uint64_t badge)
 {
-    return &(*find(badge))->opener;
+    struct badge *found = *find(badge);
+    return found ? &found->opener : NULL;
 }
 
 /* The request's handle keeps the badge. */
@@ -145,17 +146,17 @@ void badge_release(uint64_t badge)
 }
 
 /* A killed program can leave a call in flight, which may still take a lock. */
-void badge_close(uint64_t badge)
+bool badge_close(uint64_t badge)
 {
     struct badge *found = *find(badge);
-    if (found && (found->opener.file->locks.bytes || found->refs > 1)) {
-        ASSERT(!found->close_number);
-        found->close_number = ++close_count;
-        found->next_unlocking = unlocking;
-        unlocking = found;
-        host_wake(&closed);
-    }
-    badge_release(badge);
+    if (!found->opener.file->locks.bytes && found->refs == 1)
+        return false;
+    ASSERT(!found->close_number);
+    found->close_number = ++close_count;
+    found->next_unlocking = unlocking;
+    unlocking = found;
+    host_wake(&closed);
+    return true;
 }
 
 /* A closed caller must not wait, because others wait for it. */

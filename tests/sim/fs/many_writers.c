@@ -1,0 +1,169 @@
+/* One node writes many files at once. */
+#include "files/accounts/usage.h"
+#include "sim.h"
+#include "store/replica.h"
+
+#define MIB        (1ull << 20)
+#define PIECE      4096u
+#define RANKS      128u
+#define FILES      200u
+#define SMALL_NODE (38 * MIB) /* the server's memory on a node of 128 MiB */
+#define LARGE_NODE (300 * MIB)
+#define ALICE      OWNER_ACCOUNT_FIRST
+#define BOB        (OWNER_ACCOUNT_FIRST + 1)
+
+static struct opener openers[FILES];
+static uint32_t running;
+static uint64_t bytes_each, piece_time;
+static struct slice contents;
+static size_t fullest_inbox;
+
+static struct name name_of(uint32_t user, uint64_t number)
+{
+    struct name name;
+    snprintf(name.text, sizeof name.text, "%u-%lu", user, number);
+    return name;
+}
+
+static void open_as(uint32_t user, uint32_t first, uint32_t end)
+{
+    for (uint32_t i = first; i < end; i++)
+        OK((opener_open)(on(1), &(struct caller){.user = user}, name_of(user, i).text, OPEN_WRITE | OPEN_CREATE, 0644,
+                         NO_FENCE, &openers[i]));
+}
+
+static void close_all(uint32_t count)
+{
+    for (uint32_t i = 0; i < count; i++)
+        OK(opener_close(&openers[i]));
+}
+
+static void write_and_close(struct fs *fs, void *opener)
+{
+    pause_for(below(piece_time + 1));
+    for (uint64_t at = 0; at < bytes_each; at += PIECE) {
+        OK(opener_write(opener, at, (struct slice){slice_from(contents, at).at, PIECE}, NO_ORIGIN));
+        pause_for(piece_time);
+    }
+    OK(opener_close(opener));
+    running--;
+}
+
+/* The ranks take turns on one CPU, which takes `time` for each piece. */
+static uint64_t flushes_for(uint32_t ranks, uint64_t bytes, uint64_t time)
+{
+    bytes_each = bytes / ranks;
+    piece_time = time * ranks;
+    open_as(OWNER_ADMIN, 0, ranks);
+    const uint64_t before = world.nodes[2].disk.flushes;
+    for (; running < ranks; running++)
+        host_spawn(on(1), write_and_close, &openers[running]);
+    for (; running; pause_for(MILLISECOND))
+        fullest_inbox = larger(fullest_inbox, on(2)->drives->replica.inbox.bytes);
+    const uint64_t flushes = world.nodes[2].disk.flushes - before;
+    for (uint32_t i = 0; i < ranks; i++) {
+        expect_file(on(3), name_of(OWNER_ADMIN, i).text, (struct slice){contents.at, bytes_each});
+        OK(path_remove(on(1), name_of(OWNER_ADMIN, i).text, false));
+    }
+    pause_for(5 * SECOND);
+    host_log(on(1), "%u writers took %lu flushes", ranks, flushes);
+    return flushes;
+}
+
+static void set_transfer_time(uint64_t time)
+{
+    for (uint32_t node = 1; node <= world.count; node++)
+        world.nodes[node].disk.transfer_time = time;
+}
+
+static void expect_shared_flushes(void)
+{
+    const uint64_t one = flushes_for(1, 32 * MIB, MILLISECOND / 2);
+    EXPECT(one <= 64);
+    EXPECT(flushes_for(RANKS, 32 * MIB, MILLISECOND / 2) <= 3 * one);
+}
+
+static void expect_bounded_queues(void)
+{
+    fullest_inbox = 0;
+    (void)flushes_for(RANKS, 16 * MIB, 0);
+    EXPECT(fullest_inbox <= inbox_bytes_max());
+}
+
+/* One file is busy throughout. */
+static void expect_timely_write_back(void)
+{
+    open_as(OWNER_ADMIN, 0, FILES);
+    set_transfer_time(20 * MILLISECOND);
+    for (uint32_t i = 0; i < FILES; i++)
+        OK(opener_write(&openers[i], 0, pattern(i, 8), NO_ORIGIN));
+    mutex_lock(&openers[0].file->mutex);
+    pause_for(5 * SECOND);
+    for (uint32_t i = 1; i < FILES; i++)
+        EXPECT(!openers[i].file->commit_at);
+    mutex_unlock(&openers[0].file->mutex);
+    set_transfer_time(0);
+    for (uint32_t i = 1; i < FILES; i++)
+        expect_file(on(3), name_of(OWNER_ADMIN, i).text, pattern(i, 8));
+    close_all(FILES);
+}
+
+static void expect_shared_buffers(void)
+{
+    open_as(ALICE, 0, FILES - 1);
+    open_as(BOB, FILES - 1, FILES);
+    for (uint32_t i = 0; i < FILES - 1; i++) {
+        OK(opener_write(&openers[i], 0, (struct slice){contents.at, CHUNK_BYTES - 1}, NO_ORIGIN));
+        EXPECT(on(1)->files->buffered_bytes <= world.server_bytes / 4);
+        if (!openers[i].file->commit_at)
+            break;
+        EXPECT(i < FILES - 2);
+    }
+    EXPECT(on(1)->files->buffered_bytes > 6 * MIB);
+    OK(opener_write(&openers[FILES - 1], 0, pattern(1, PIECE), NO_ORIGIN));
+    EXPECT(openers[FILES - 1].file->commit_at);
+    close_all(FILES);
+    EXPECT(!on(1)->files->buffered_bytes && !on(1)->accounts->holders.bytes);
+}
+
+static void start_with_disks_of(uint64_t bytes)
+{
+    world.seems_large = false; /* a thousand servers would share the space for buffered writes */
+    world.keeps_order = true;
+    start_cluster(3, bytes, false);
+    OK(volume_open(on(1)));
+    await_health(on(1));
+}
+
+void scenario_many_writers(void)
+{
+    contents = pattern(1, 32 * MIB);
+    world.server_bytes = LARGE_NODE;
+    start_with_disks_of(1024 * MIB);
+    expect_shared_flushes();
+}
+
+void scenario_many_writers_on_a_small_node(void)
+{
+    contents = pattern(1, MIB);
+    world.server_bytes = SMALL_NODE;
+    start_with_disks_of(1024 * MIB);
+    expect_bounded_queues();
+    expect_timely_write_back();
+    expect_shared_buffers();
+}
+
+/* All that an account was allowed to write fits, although the server's memory could buffer more than the disks hold. */
+void scenario_many_writers_on_small_disks(void)
+{
+    contents = pattern(1, CHUNK_BYTES);
+    world.server_bytes = 16 * LARGE_NODE;
+    start_with_disks_of(64 * MIB);
+    limit_all_accounts(QUOTA_NONE);
+    open_as(ALICE, 0, FILES);
+    err_t err = E_OK;
+    for (uint64_t i = 0; !err; i++)
+        err = opener_write(&openers[i % FILES], i / FILES * CHUNK_BYTES + 1, slice_from(contents, 2), NO_ORIGIN);
+    EXPECT_ERROR(err, E_FULL);
+    close_all(FILES);
+}
