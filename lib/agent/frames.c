@@ -3,8 +3,8 @@
  * A frame is its length with the header (4 bytes), its enum agent_kind (4 bytes), the groups of fields that `shapes`
  * lists for the kind, and the data. A later release may add kinds, but sends them only at a higher format level.
  *
- * The data of a plan is PLAN_VERSION, the ranks, the positions, the subtree's first position and its count, the number
- * of blocks, the blocks, the subtree's sites, and the hosts' details. */
+ * The data of a plan is PLAN_VERSION, the branches, the ranks, the positions, the subtree's first position and its
+ * count, the number of blocks, the blocks, the subtree's sites, and the hosts' details. */
 #include "frames.h"
 
 #include <agent/host.h>
@@ -14,7 +14,7 @@
 #define FRAME_BYTES_MAX  (64u << 20) /* a plan with a block for each of a million ranks has 12 MB */
 #define FIELDS_BYTES_MAX 64u
 #define PLAN_VERSION     1u
-#define PLAN_HEAD_BYTES  24u
+#define PLAN_HEAD_BYTES  28u
 #define BLOCK_BYTES      12u
 #define SITE_BYTES       16u
 
@@ -36,6 +36,7 @@ static const uint8_t shapes[] = {
     [AGENT_NOT_STARTED] = END,
     [AGENT_LOST] = END,
     [AGENT_DONE] = 0,
+    [AGENT_NOTICE] = END,
     [AGENT_DEMAND] = DEMAND,
 };
 
@@ -166,8 +167,8 @@ struct frame *frame_of_plan(const struct agent_plan *plan, uint32_t first, uint3
     struct frame *frame = frame_new(FRAME_HEADER_BYTES + PLAN_HEAD_BYTES + layout->blocks.count * BLOCK_BYTES +
                                     (size_t)count * SITE_BYTES + plan->details_bytes);
     struct wire_writer w = begin_frame(frame, AGENT_PLAN);
-    const uint32_t head[] = {PLAN_VERSION, layout->ranks, layout->positions,
-                             first,        count,         (uint32_t)layout->blocks.count};
+    const uint32_t head[] = {
+        PLAN_VERSION, plan->branches, layout->ranks, layout->positions, first, count, (uint32_t)layout->blocks.count};
     for (size_t i = 0; i < sizeof head / sizeof *head; i++)
         wire_put_u32(&w, head[i]);
     for (size_t i = 0; i < layout->blocks.count; i++) {
@@ -211,6 +212,9 @@ bool frame_decode_plan(const struct agent_event *event, struct agent_plan *plan)
     struct wire_reader r = wire_reader(event->data, event->bytes);
     *plan = (struct agent_plan){0};
     if (wire_get_u32(&r) != PLAN_VERSION)
+        return false;
+    plan->branches = wire_get_u32(&r);
+    if (!plan->branches || plan->branches > AGENT_BRANCHES)
         return false;
     plan->layout.ranks = wire_get_u32(&r);
     plan->layout.positions = wire_get_u32(&r);

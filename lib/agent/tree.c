@@ -158,7 +158,7 @@ static void make_children(struct agent *a)
         first++;
         left--;
     }
-    a->child_count = (uint32_t)smaller(left, AGENT_BRANCHES);
+    a->child_count = (uint32_t)smaller(left, a->plan.branches);
     a->children = agent_host_resize(NULL, (a->child_count + 1) * sizeof *a->children);
     for (uint32_t i = 0; i < a->child_count; i++) {
         const uint32_t count = left / (a->child_count - i);
@@ -406,6 +406,12 @@ void agent_report_stop(struct agent *a, uint32_t number)
         add_event(&a->up, &(struct agent_event){.kind = AGENT_STOPPED, .number = number});
 }
 
+void agent_report_notice(struct agent *a)
+{
+    ASSERT(!a->has_finished);
+    add_event(&a->up, &(struct agent_event){.kind = AGENT_NOTICE, .end = {.node = a->plan.sites->node}});
+}
+
 void agent_report_not_started(struct agent *a, err_t err)
 {
     ASSERT(err && !a->has_finished);
@@ -487,6 +493,7 @@ static bool receive_from_child(struct agent *a, struct child *c, struct frame *f
     case AGENT_OUTPUT:
     case AGENT_FAILED:
     case AGENT_STOPPED:
+    case AGENT_NOTICE:
         frame_queue_add(&a->up, frame);
         return true;
     case AGENT_NOT_STARTED:

@@ -21,8 +21,6 @@ from .size.machines import CountedCluster
 NODES, FEW_NODES = 1000, 32
 RANKS, FEW_RANKS = 128, 2  # on a node; srun would start a single rank without an agent
 BRANCHES = 32  # the agents that srun starts itself
-# At a step's end, srun_causes.c asks each node. That takes a FIND, a CALL and a RELEASE: about 100 bytes, and 52 for each frame.
-QUESTION_BYTES = 256
 INSTRUCTIONS_PER_NS = 3
 SLOWNESS = 10
 ROUNDS = 8
@@ -87,7 +85,7 @@ def srun_kib(live: Live, nodes: int) -> tuple[float, float]:
     """Its memory, and what it sends, for ranks without keys and output."""
     figures = simulate(live, nodes, "--key-bytes", 0)
     return ((live.srun_bytes + figures["root_heap_bytes"] + figures["root_rows_bytes"]) / 1024,
-            (figures["root_sent_bytes"] + min(nodes, BRANCHES) * live.variables_bytes + nodes * QUESTION_BYTES) / 1024)
+            (figures["root_sent_bytes"] + min(nodes, BRANCHES) * live.variables_bytes) / 1024)
 
 
 def rows() -> Iterator[Row]:

@@ -41,7 +41,7 @@ static enum agent_kind next_kind(struct agent *a)
 static void begin(void)
 {
     struct agent_site sites[NODES];
-    struct agent_plan plan = {.count = NODES, .sites = sites};
+    struct agent_plan plan = {.branches = AGENT_BRANCHES, .count = NODES, .sites = sites};
     for (uint32_t i = 0; i < NODES; i++) {
         sites[i] = (struct agent_site){.node = i + 1};
         agent_layout_add(&plan.layout, i, 2);
@@ -129,8 +129,8 @@ static void test_ranks_with_different_interfaces_do_not_hang(void)
 /* Agents of later releases must still understand these bytes. */
 static void test_the_frames_keep_their_format(void)
 {
-    static const char plan[] = "\x3d\0\0\0\1\0\0\0"
-                               "\1\0\0\0\3\0\0\0\1\0\0\0\0\0\0\0\1\0\0\0\1\0\0\0"
+    static const char plan[] = "\x41\0\0\0\1\0\0\0"
+                               "\1\0\0\0\x20\0\0\0\3\0\0\0\1\0\0\0\0\0\0\0\1\0\0\0\1\0\0\0"
                                "\0\0\0\0\1\0\0\0\3\0\0\0"
                                "\7\0\0\0\2\0\0\0\x09\0\0\0\0\0\0\0d";
     static const char report[] = "\x11\0\0\0\x09\0\0\0\1\0\0\0\2\0\0\0x"

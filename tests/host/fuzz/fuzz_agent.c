@@ -7,7 +7,7 @@ static struct agent *agent_with_a_child(void)
 {
     char block[4096];
     struct agent_site sites[2 * AGENT_BRANCHES] = {0};
-    struct agent_plan plan = {.count = 2 * AGENT_BRANCHES, .sites = sites};
+    struct agent_plan plan = {.branches = AGENT_BRANCHES, .count = 2 * AGENT_BRANCHES, .sites = sites};
     struct agent *a = agent_new();
     for (uint32_t position = 0; position < plan.count; position++)
         agent_layout_add(&plan.layout, position, 2);

@@ -109,9 +109,10 @@ static void job_with_too_many_tasks(void)
     shape_of((struct slurm_request){.nodes = "1000", .tasks_per_node = "1001", .overcommits = true});
 }
 
+/* Its script may run smaller steps. */
 static void job_with_too_many_on_a_node(void)
 {
-    shape_of((struct slurm_request){.nodes = "2", .tasks = "9763", .overcommits = true});
+    CHECK_EQUAL(shape_of((struct slurm_request){.nodes = "2", .tasks = "9763", .overcommits = true}).nodes, 2);
 }
 
 /* ---- srun ---- */
@@ -198,7 +199,7 @@ int main(void)
     run_alone(overcommitted_tasks_get_enough_nodes, NULL);
     run_alone(a_range_ends_at_the_largest_job, NULL);
     run_alone(job_with_too_many_tasks, SUBMISSION IN_ALL);
-    run_alone(job_with_too_many_on_a_node, SUBMISSION ON_A_NODE);
+    run_alone(job_with_too_many_on_a_node, NULL);
     run_alone(a_step_takes_the_size_of_its_job, NULL);
     run_alone(a_host_file_names_each_rank, NULL);
     run_alone(step_with_too_many_tasks, "error: " IN_ALL);

@@ -24,6 +24,7 @@ static const struct scenario plain = {.prices = {.agent_ns = NS_PER_MS,
                                                  .byte_ns = 2,
                                                  .loss_ns = 5 * NS_PER_S,
                                                  .line_ns = 10 * NS_PER_US},
+                                      .branches = AGENT_BRANCHES,
                                       .keeps_keys = 1,
                                       .message_bytes = 65536,
                                       .slow_position = NO_FAULT,
@@ -92,6 +93,8 @@ static void run_seed(void)
     for (uint32_t position = 0; position < s.layout.positions; position++)
         nodes[position] = CLUSTER_NODES_MAX - 3 * position;
     s.nodes = nodes;
+    if (random_below(&r, 3) == 0)
+        s.branches = 1 + random_below(&r, 4);
     s.key_bytes = random_below(&r, 4) ? 8 + random_below(&r, 400) : 0;
     s.lines = random_below(&r, random_below(&r, 8) || s.layout.ranks > 100 ? 3 : 300);
     s.keeps_keys = 1 + s.layout.positions / 8;

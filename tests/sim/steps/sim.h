@@ -29,6 +29,7 @@ struct scenario {
     struct agent_layout layout;
     const uint32_t *nodes; /* by position */
     struct prices prices;
+    uint32_t branches;
     uint32_t key_bytes;               /* of a rank's value; 0: the ranks use no PMI */
     uint32_t lines;                   /* that each rank prints */
     uint32_t keeps_keys;              /* one agent in so many keeps the keys, and its ranks check them */

@@ -233,7 +233,8 @@ static struct member *happen(const struct happening *h)
 
 static void start_root(void)
 {
-    struct agent_plan plan = {.layout = scenario->layout, .count = scenario->layout.positions};
+    struct agent_plan plan = {
+        .layout = scenario->layout, .branches = scenario->branches, .count = scenario->layout.positions};
     plan.sites = calloc(plan.count, sizeof *plan.sites);
     ASSERT(plan.sites);
     for (uint32_t i = 0; i < plan.count; i++)

@@ -9,6 +9,7 @@ from limits import HANG_S
 from movable import stop_all, waiting, without
 
 ASK = 'ask() { echo "cmd=$*" >&$PMI_FD; read -r answer <&$PMI_FD; }'
+CHAIN = "SHOAL_STEP_BRANCHES=1"
 
 
 @pytest.fixture(scope="module")
@@ -73,8 +74,35 @@ def test_no_rank_starts_if_a_file_cannot_be_opened(sh):
     assert "Could not open o2/file" in text and text.split()[-3:] == ["1", "o0", "o1"]
 
 
-def test_the_terminal_stops_and_continues_the_ranks(sh):
-    before = sh.cluster.type(1, "srun -Q -N3 sh -c 'echo up$SLURM_PROCID.; exec sleep 999'; echo status $?.\n")
+def test_a_step_that_is_cancelled_before_its_ranks_start_fails(sh):
+    """One agent waits in the open of a named pipe, so the other starts no rank either."""
+    job = submit(sh, "-N2", "mkfifo o1; srun -o o%t touch ran; echo status $?; ls")
+    sh.until(lambda: "o0" in sh("ls /data/w"), "the agents open their files")
+    sh(f"scancel {job}.0")
+    await_text(sh, "status 137")
+    assert "ran" not in sh(f"job wait {job} >/dev/null; cat /data/w/out")
+
+
+def test_agents_below_others_have_the_input_and_the_files_of_srun(sh):
+    task = shlex.quote(f"{ASK}; ask barrier_in; sha256sum; cat /tmp/of-srun; echo $SLURM_PROCID >/tmp/from$SLURM_PROCID")
+    digest = sh("echo here >/tmp/of-srun; seq 300000 | tee /data/w/long | sha256sum")
+    for feed in "cat /data/w/long |", "</data/w/long":
+        lines = sh(f"rm -f /tmp/from*; {feed} {CHAIN} srun -Q -O -N3 -n4 sh -c {task}; cat /tmp/from*").splitlines(keepends=True)
+        assert sorted(lines) == sorted([digest, "here\n"] * 4 + [f"{rank}\n" for rank in range(4)])
+
+
+def test_a_killed_agent_ends_those_below_it(sh):
+    job = submit(sh, "-N3", f"{CHAIN} srun -w node1,node2,node3 sh -c 'echo ready; exec sleep 999'")
+    await_text(sh, "ready", 3)
+    [agent] = [process for process in processes(sh, "step-agent") if process.startswith("2.")]
+    sh(f"kill -9 {agent}; job wait {job}; true")
+    assert re.findall("error: .*", sh("cat /data/w/out")) == ["error: node2: step-agent: Killed"]
+    assert not processes(sh, "(?:sleep|step-agent)")
+
+
+@pytest.mark.parametrize("tree", ["", CHAIN], ids=["flat", "chain"])
+def test_the_terminal_stops_and_continues_the_ranks(sh, tree):
+    before = sh.cluster.type(1, f"{tree} srun -Q -N3 sh -c 'echo up$SLURM_PROCID.; exec sleep 999'; echo status $?.\n")
     for rank in range(3):
         sh.cluster.expect(1, rf"up{rank}\.", since=before, limit=HANG_S)
     sh.cluster.type(1, "\x1a")

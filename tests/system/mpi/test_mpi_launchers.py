@@ -64,7 +64,7 @@ def test_a_finished_job_of_many_ranks_shows_all_its_nodes(shell):
     assert sorted(shell(f"scontrol show hostnames '{nodes}'").split()) == ["node1", "node2", "node3"]
 
 
-@pytest.mark.parametrize("launcher", ["mpirun", "srun"])
+@pytest.mark.parametrize("launcher", ["mpirun", "srun", "SHOAL_STEP_BRANCHES=1 srun"], ids=["mpirun", "srun", "chain"])
 def test_a_script_on_three_nodes(shell, alice, launcher):
     assert outcome(alice, submit(alice, f"{launcher} ./world")) == ["COMPLETED|0:0", "6 ranks, 2 here, sum 15\n"]
     assert_all_ended(shell)

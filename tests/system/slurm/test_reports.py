@@ -76,6 +76,8 @@ def test_a_script_may_handle_a_failed_write(sh):
 @pytest.mark.parametrize("node", [1, 2])
 def test_a_plain_srun_names_the_limit(sh, node):
     assert re.search(NO_MEMORY, sh(f"srun -w node{node} --mem 16M sh -c '{EATER}; true'", status=1))
+    on_one = f"[ $SLURMD_NODENAME != node{node} ] || {EATER}; true"
+    assert re.search(f"node{node}: .*{NO_MEMORY}", sh(f"srun -N3 --mem 16M sh -c '{on_one}'", status=1))
     shorten = "job update $SLURM_JOB_ID --timeout 1s; sleep 999"
     assert "timed out, limit 00:00:01" in sh(f"srun -w node{node} sh -c '{shorten}'", status=143)
 

@@ -1,6 +1,6 @@
 /* The protocol between the command that runs a step, which is the root, and the step's agents, one on each node.
  *
- *  1. The members form a tree. Each has up to AGENT_BRANCHES children, and each child heads a range of positions. A
+ *  1. The members form a tree. Each has up to `branches` children, and each child heads a range of positions. A
  *     link is an ordered byte stream in each direction, which the host provides and keeps private.
  *  2. A member's host starts its children. A child first gets the plan, with only the nodes of its own range.
  *  3. Signals and input travel down. Output and failures travel up, in the order in which they happened on their node.
@@ -72,8 +72,9 @@ enum agent_kind {
     AGENT_NOT_STARTED = 13, /* an agent or a rank on `end.node`, because of `end.err` */
     AGENT_LOST = 14,        /* the agent on `end.node`, with `end` */
     AGENT_DONE = 15,
+    AGENT_NOTICE = 16, /* the agent on `end.node` has found something that the root should ask that node about */
     /* Between members only. */
-    AGENT_DEMAND = 16
+    AGENT_DEMAND = 17
 };
 
 struct agent_event {
@@ -88,6 +89,7 @@ struct agent_event {
 
 struct agent_plan {
     struct agent_layout layout;
+    uint32_t branches;        /* 1 to AGENT_BRANCHES */
     uint32_t first, count;    /* the positions of the subtree. An agent's own is the first */
     struct agent_site *sites; /* of those */
     void *details;            /* what else the hosts need; the protocol only copies it */
@@ -140,6 +142,7 @@ void agent_leave_late_readers(struct agent *a);
 void agent_report_output(struct agent *a, uint32_t rank, uint32_t fd, const void *data, size_t bytes);
 void agent_report_end(struct agent *a, const struct agent_end *end);
 void agent_report_stop(struct agent *a, uint32_t number);
+void agent_report_notice(struct agent *a);
 void agent_report_not_started(struct agent *a, err_t err);
 void agent_report_limit(struct agent *a, struct agent_limit limit);
 void agent_report_demand(struct agent *a, struct agent_demand demand);

@@ -139,17 +139,27 @@ static bool may_start_ranks(void)
     return are_files_ready || agent_is_killed(member.agent);
 }
 
-/* Two patterns can name one file on different nodes, so no rank starts until every agent has emptied its files. */
-static void prepare_files(void)
+/* An open can block for any time, so it must not keep the main thread from seeing that the step is killed. */
+static void *files_thread(void *unused)
 {
     const struct agent_plan *plan = agent_plan(member.agent);
-    if (!files_differ_by_task())
-        return;
     files_empty(plan->first, plan->sites->node, &world.numbers);
     member_lock();
     (void)agent_enter_round(member.agent, AGENT_FOR_FILES, NULL, 0);
     member_unlock();
+    return NULL;
+}
+
+/* Two patterns can name one file on different nodes, so no rank starts until every agent has emptied its files.
+ * False: the step was killed first. */
+static bool prepare_for_srun(void)
+{
+    srun_adopt(&member.details, agent_plan(member.agent)->layout.ranks);
+    if (!files_differ_by_task())
+        return true;
+    steps_start_thread(files_thread, NULL);
     handle_events_until(may_start_ranks);
+    return are_files_ready;
 }
 
 int step_agent_run(int argc, char **argv)
@@ -168,14 +178,15 @@ int step_agent_run(int argc, char **argv)
     steps_start_thread(send_thread, NULL);
     if (member.details.input == STEP_INPUT_FILE || member.details.input == STEP_INPUT_STREAM)
         input_readers_start(&member.details, &world.numbers, report_demand);
-    if (member.details.is_of_srun) {
-        srun_adopt(&member.details, agent_plan(member.agent)->layout.ranks);
-        prepare_files();
-    }
-    source->start(argv + 2);
+    const bool starts = !member.details.is_of_srun || prepare_for_srun();
+    if (starts)
+        source->start(argv + 2);
     input_readers_begin();
     handle_events_until(ranks_have_ended);
+    const bool has_causes = starts && member.details.is_of_srun && causes_exist(agent_plan(member.agent)->sites);
     member_lock();
+    if (has_causes)
+        agent_report_notice(member.agent);
     pmix_finish();
     agent_finish(member.agent);
     for (;;) /* send_thread() ends the process */

@@ -10,7 +10,8 @@
 #include <sys/param.h>
 #include <unistd.h>
 
-#define DETACHED AGENT_NO_READER /* as a position: the rank has closed its input, or was left behind */
+#define CACHED_BLOCKS (INPUT_RING_BYTES / INPUT_BLOCK_BYTES)
+#define DETACHED      AGENT_NO_READER /* as a position: the rank has closed its input, or was left behind */
 
 struct reading {
     struct reading *next;
@@ -31,8 +32,12 @@ static struct {
     uint64_t patient_until;
     struct reading *waiting;
     char *ring;
-    uint64_t end;    /* how much of the stream has been read */
-    uint32_t wanted; /* bytes beyond that */
+    struct cached_block {
+        uint64_t start;
+        uint32_t bytes;
+    } blocks[CACHED_BLOCKS]; /* of a file */
+    uint64_t end;            /* how much of the stream has been read */
+    uint32_t wanted;         /* bytes beyond that */
     bool is_file, has_ended;
     err_t error;
 } input;
@@ -44,6 +49,28 @@ static bool is_ready(const struct reader *reader)
     return input.is_file || input.has_ended || reader->position != input.end;
 }
 
+/* The ring caches blocks, so that the ranks of a node do not each fetch them from the root's node. */
+static err_t peek_file(uint64_t position, const char **bytes_out, uint32_t *count)
+{
+    const uint64_t offset = position % INPUT_BLOCK_BYTES, slot = position / INPUT_BLOCK_BYTES % CACHED_BLOCKS;
+    struct cached_block *block = &input.blocks[slot];
+    char *bytes = input.ring + slot * INPUT_BLOCK_BYTES;
+    if (block->start != position - offset)
+        *block = (struct cached_block){.start = position - offset};
+    while (block->bytes <= offset) {
+        const ssize_t got = pread(STDIN_FILENO, bytes + block->bytes, INPUT_BLOCK_BYTES - block->bytes,
+                                  (off_t)(block->start + block->bytes));
+        if (got <= 0) {
+            *count = 0;
+            return got < 0 ? E_IO : E_OK;
+        }
+        block->bytes += (uint32_t)got;
+    }
+    *bytes_out = bytes + offset;
+    *count = (uint32_t)MIN(*count, block->bytes - offset);
+    return E_OK;
+}
+
 static err_t peek(uint32_t index, const char **bytes_out, uint32_t *count)
 {
     const uint64_t position = input.readers[index].position;
@@ -52,12 +79,8 @@ static err_t peek(uint32_t index, const char **bytes_out, uint32_t *count)
                 input.ranks->at[index]);
         return E_IO;
     }
-    if (input.is_file) {
-        const ssize_t got = pread(STDIN_FILENO, input.ring, *count, (off_t)position);
-        *bytes_out = input.ring;
-        *count = (uint32_t)MAX(got, 0);
-        return got < 0 ? E_IO : E_OK;
-    }
+    if (input.is_file)
+        return peek_file(position, bytes_out, count);
     ASSERT(position <= input.end && input.end - position <= INPUT_RING_BYTES);
     const uint64_t unread = MIN(input.end - position, INPUT_RING_BYTES - position % INPUT_RING_BYTES);
     if (unread)
@@ -251,7 +274,7 @@ void input_readers_start(const struct step_details *details, const agent_ranks *
     input.note = note;
     input.patient_until = DEADLINE_NEVER;
     if (input.is_file)
-        input.ring = resize(NULL, INPUT_BLOCK_BYTES);
+        input.ring = resize(NULL, INPUT_RING_BYTES);
     input.readers = resize(NULL, ranks->count * sizeof *input.readers);
     for (size_t i = 0; i < ranks->count; i++)
         input.readers[i] = (struct reader){.position = details->input_offset};

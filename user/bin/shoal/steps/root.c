@@ -11,9 +11,10 @@
 #include <signal.h>
 #include <unistd.h>
 
-#define SIGNAL_BITS  32
-#define BATCH_BYTES  4096u /* a write of this size to a pipe is not mixed with those of others */
-#define BUFFER_BYTES 16384u
+#define BRANCHES_VARIABLE "SHOAL_STEP_BRANCHES"
+#define SIGNAL_BITS       32
+#define BATCH_BYTES       4096u /* a write of this size to a pipe is not mixed with those of others */
+#define BUFFER_BYTES      16384u
 
 static struct {
     struct lines lines[2];
@@ -144,12 +145,19 @@ static void leave_late_readers(void)
 
 /* ---- running ---- */
 
+/* Fewer branches give a small cluster the deep tree of a large one. */
+static uint32_t branches(void)
+{
+    const char *text = getenv(BRANCHES_VARIABLE);
+    return text && text[0] ? number_of(BRANCHES_VARIABLE, text, 1, AGENT_BRANCHES) : AGENT_BRANCHES;
+}
+
 void root_start_at(const struct agent_layout *layout, struct agent_site *sites, struct step_details details,
                    char **words)
 {
     static const struct children_hooks hooks = {on_received, on_notified, on_drained};
     static const struct input_outlet outlet = {supply_input, end_input, leave_late_readers};
-    struct agent_plan plan = {.layout = *layout, .count = layout->positions, .sites = sites};
+    struct agent_plan plan = {.layout = *layout, .branches = branches(), .count = layout->positions, .sites = sites};
     details.root_node = slurm_own_node();
     details.has_terminal = has_terminal();
     details_encode(&details, &plan);

@@ -20,7 +20,9 @@ struct srun_step {
     uint32_t limit_minutes, wait_s; /* 0: none */
     uint32_t job_cpus;              /* on each node; 0: the variables say */
     bool serves_pmi, holds_cpus;
-    bool is_unlisted; /* its job is not one of Slurm's commands */
+    bool has_agents;
+    struct node_set nodes_with_causes; /* which the agents have reported */
+    bool is_unlisted;                  /* its job is not one of Slurm's commands */
 };
 extern struct srun_step step;
 
@@ -123,4 +125,6 @@ int released_run(char **program);
 
 /* ---- srun_causes.c ---- */
 
+/* For an agent: whether the job has met a limit on its node that the status 0 would hide. */
+bool causes_exist(const struct agent_site *site);
 bool causes_tell(int status); /* after a step with this status. True: the job is out of memory */

@@ -1,4 +1,6 @@
-/* Tells which limits the job has met on a step's nodes. Nothing else would on a node without the job's script. */
+/* Tells which limits the job has met on a step's nodes. Nothing else would on a node without the job's script.
+ *
+ * After a step that has succeeded, srun asks only the nodes whose agents have found something. */
 #include "srun.h"
 
 #include <control/nodes.h>
@@ -21,6 +23,17 @@ static err_t ask_for_end(struct control *c, uint32_t index, void *all)
     return E_OK;
 }
 
+bool causes_exist(const struct agent_site *site)
+{
+    if (!site->task)
+        return false;
+    const struct task_row task = {
+        .job = sched_job_id(getenv(ALLOCATION_VARIABLE)), .allocation = site->allocation, .node = site->node};
+    struct question q = {.task = &task};
+    (void)ask_for_end(control(), 0, &q);
+    return q.needs_words;
+}
+
 bool causes_tell(int status)
 {
     const struct control_allocation *allocation = allocation_current();
@@ -34,6 +47,8 @@ bool causes_tell(int status)
     uint32_t count = 0;
     for (uint32_t i = 0; i < step.node_count; i++) {
         const struct task_row *task = control_allocation_rank(allocation, step.nodes[i]);
+        if (!status && step.has_agents && !node_set_has(&step.nodes_with_causes, step.nodes[i]))
+            continue;
         if (task && (task->rank || !getenv("SHOAL_JOB")))
             all[count++] = (struct question){.task = task, .status = (uint32_t)status};
     }

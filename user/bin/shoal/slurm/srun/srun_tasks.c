@@ -298,13 +298,21 @@ static int run_with_agents(char **program)
 {
     static image_hash hash;
     struct agent_event event;
+    uint32_t succeeded = 0;
     int highest = 0;
+    step.has_agents = true;
     step.details.image = image_current(hash) ? hash : NULL;
     root_start(&step.layout, step.nodes, step.details, program);
     tasks_watch(signal_agents);
     for (bool is_killed = false; root_next(&event);) {
-        if (event.kind == AGENT_DONE)
-            return highest;
+        if (event.kind == AGENT_DONE) /* SIGKILL can come before a task has started */
+            return highest || succeeded == step.tasks ? highest : 128 + SIGKILL;
+        if (event.kind == AGENT_NOTICE) {
+            node_set_add(&step.nodes_with_causes, event.end.node);
+            continue;
+        }
+        if (event.kind == AGENT_SUCCEEDED)
+            succeeded += event.number;
         const struct group_end ended = root_end_of(&event);
         const bool is_fault = event.kind == AGENT_LOST || event.kind == AGENT_NOT_STARTED || ended.err;
         if (event.kind != AGENT_NOT_STARTED)

@@ -194,11 +194,15 @@ struct slurm_shape shape_choose(struct sched_draft *draft, struct node_set parti
     }
     for (fit_to(&shape, min);; fit_to(&shape, shape.nodes + 1)) {
         const uint32_t cpus = sched_draft_has(draft, "cpu") ? 0 : shape.node_cpus;
-        if (!excess_of(&shape) && count_fitting(&eligible, cpus, shape.node_mib) >= shape.nodes)
+        const bool fits = count_fitting(&eligible, cpus, shape.node_mib) >= shape.nodes;
+        const bool is_widest = shape.nodes >= max || shape.nodes >= usable || shape.nodes >= shape.tasks;
+        if (fits && (!excess_of(&shape) || (is_widest && shape.tasks <= JOB_TASKS_MAX)))
             break;
-        if (shape.nodes >= max || shape.nodes >= usable || shape.nodes >= shape.tasks)
+        if (is_widest)
             refuse(&shape, &eligible, cpus);
     }
+    if (excess_of(&shape)) /* a script that only runs smaller steps works, as it did in earlier releases */
+        slurm_warn("warning: one step cannot start all tasks: %s", excess_of(&shape));
     max = (uint32_t)smaller(smaller(max, most), JOB_TASKS_MAX / tasks_on_node(shape.tasks, shape.nodes, 0));
     if (shape.nodes == min && min < max && min < usable && may_grow(draft))
         shape.max_nodes = max;
