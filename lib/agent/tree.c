@@ -42,6 +42,8 @@ struct agent {
     struct agent_event succeeded;
     struct agent_limit limit;
     struct agent_demand demand; /* of its own ranks */
+    uint32_t continuations;     /* how often SIGCONT has come */
+    bool is_stopped;            /* the root has sent or reported a stop since then */
     bool has_new_limit, has_new_demand;
 };
 
@@ -66,10 +68,22 @@ static bool concerns(const struct agent_event *event, uint32_t first, uint32_t c
     return !is_input(event->kind) || demand->slowest != AGENT_NO_READER;
 }
 
+static void note_signal(struct agent *a, uint32_t number)
+{
+    if (number == SIGNAL_KILL) {
+        a->is_killed = true;
+    } else if (number == SIGNAL_CONT) {
+        a->continuations++;
+        a->is_stopped = false;
+    } else if (number == SIGNAL_TSTP || number == SIGNAL_TTIN || number == SIGNAL_TTOU) {
+        a->is_stopped = true;
+    }
+}
+
 static void pass_down(struct agent *a, struct frame *frame, const struct agent_event *event)
 {
-    if (event->kind == AGENT_SIGNAL && event->number == SIGNAL_KILL && event->position == AGENT_ALL)
-        a->is_killed = true;
+    if (event->kind == AGENT_SIGNAL && event->position == AGENT_ALL)
+        note_signal(a, event->number);
     for (struct child *c = a->children; c < a->children + a->child_count; c++)
         if (!c->is_gone && concerns(event, c->first, c->count, &c->demand))
             frame_queue_add(&c->output, frame);
@@ -139,13 +153,28 @@ bool agent_has_event(const struct agent *a)
     return a->is_root ? agent_has_output(a, AGENT_PARENT) : a->events.bytes != 0;
 }
 
+/* The terminal stops ranks on many nodes at once, and the root must stop only once for that. */
+static bool is_stale_stop(struct agent *a, const struct agent_event *event)
+{
+    if (event->kind != AGENT_STOPPED)
+        return false;
+    if (a->is_stopped || event->position != a->continuations)
+        return true;
+    note_signal(a, event->number);
+    return false;
+}
+
 bool agent_next(struct agent *a, struct agent_event *event_out)
 {
-    frame_release(a->current);
-    if (a->is_root && !a->up.bytes)
-        summarize(a);
-    a->current = frame_queue_pop(a->is_root ? &a->up : &a->events);
-    return a->current && frame_decode(a->current, event_out);
+    do {
+        frame_release(a->current);
+        if (a->is_root && !a->up.bytes)
+            summarize(a);
+        a->current = frame_queue_pop(a->is_root ? &a->up : &a->events);
+        if (!a->current || !frame_decode(a->current, event_out))
+            return false;
+    } while (is_stale_stop(a, event_out));
+    return true;
 }
 
 /* ---- the tree ---- */
@@ -403,7 +432,7 @@ void agent_report_end(struct agent *a, const struct agent_end *end)
 void agent_report_stop(struct agent *a, uint32_t number)
 {
     if (!a->has_finished)
-        add_event(&a->up, &(struct agent_event){.kind = AGENT_STOPPED, .number = number});
+        add_event(&a->up, &(struct agent_event){.kind = AGENT_STOPPED, .number = number, .position = a->continuations});
 }
 
 void agent_report_notice(struct agent *a)

@@ -533,7 +533,8 @@ void places_keep(struct sched *s);
 void places_release(struct sched *s);
 
 /* gang.c: MPI jobs. gang_start() returns how many tasks found no node. */
-bool gang_gets_agents(const struct sched *s, const struct sched_spec *spec);
+/* The `agents_secret` of a job that has not started. */
+uint32_t gang_secret(const struct sched *s, const struct sched_spec *spec);
 bool gang_admits(const struct sched *s, const struct node_set *among, const struct sched_spec *spec,
                  char refusal[JOB_TEXT_MAX + 1]);
 void gang_review(struct sched *s, struct sched_job *job);

@@ -208,7 +208,7 @@ void sched_amend(struct sched *s, struct sched_job *job, const struct sched_spec
     spec.prefix = job->spec.prefix;
     spec.named = job->spec.named;
     spec.hold = job->spec.hold;
-    spec.has_agents = job->next_rank || job->tasks ? job->spec.has_agents : gang_gets_agents(s, &spec);
+    spec.agents_secret = job->next_rank || job->tasks ? job->spec.agents_secret : gang_secret(s, &spec);
     spec.version = job_unused_version(job);
     spec.missed_deadline_s = spec.missed_deadline_s && !spec.deadline_s ? job->spec.missed_deadline_s : 0;
     const bool is_admitted_anew = !sched_same_items(&job->spec, &spec, SCHED_PARTITION) ||

@@ -288,7 +288,7 @@ uint64_t sched_submit(struct sched *s, const struct sched_spec *given, char refu
 {
     struct sched_spec copy = *given, *spec = &copy;
     spec->version = 0;
-    spec->has_agents = gang_gets_agents(s, spec);
+    spec->agents_secret = gang_secret(s, spec);
     if (s->level >= SCHED_LEVEL_HISTORY && spec->restart == JOB_RESTART_ALWAYS && !spec->overlap)
         spec->overlap = spec->movable ? SCHED_OVERLAP_NO : SCHED_OVERLAP_YES;
     refusal[0] = 0;

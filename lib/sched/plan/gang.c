@@ -34,9 +34,15 @@ static struct gang survey(const struct sched_job *job)
 
 /* All ranks of a job must meet in the same way, so this is decided before any starts. Rank 0 starts the agents on the
  * other nodes. */
-bool gang_gets_agents(const struct sched *s, const struct sched_spec *spec)
+static bool gets_agents(const struct sched *s, const struct sched_spec *spec)
 {
     return spec->mpi && !spec->allocation && s->level >= LEVEL_STEP_AGENTS && spec->classes & CLUSTER_MAY_NODES;
+}
+
+/* The submitter has chosen it at random. */
+uint32_t gang_secret(const struct sched *s, const struct sched_spec *spec)
+{
+    return gets_agents(s, spec) ? spec->agents_secret | 1 : 0;
 }
 
 bool gang_admits(const struct sched *s, const struct node_set *among, const struct sched_spec *spec,
@@ -44,7 +50,7 @@ bool gang_admits(const struct sched *s, const struct node_set *among, const stru
 {
     struct sched_demand demand;
     uint32_t fit = 0;
-    if (spec->count > GANG_WITHOUT_AGENTS_MAX && !spec->allocation && !gang_gets_agents(s, spec)) {
+    if (spec->count > GANG_WITHOUT_AGENTS_MAX && !spec->allocation && !gets_agents(s, spec)) {
         REFUSE(refusal, "an MPI job of over %u ranks needs a finalized upgrade and the permission `nodes`",
                GANG_WITHOUT_AGENTS_MAX);
         return false;

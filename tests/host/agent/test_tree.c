@@ -1,4 +1,5 @@
 /* What tests/sim/steps leaves out: the input, signals for one node, mixed rounds, and the format of the frames. */
+#include <abi/signal.h>
 #include <agent/world.h>
 #include <test/check.h>
 
@@ -69,6 +70,24 @@ static void test_a_signal_for_one_node_reaches_only_that(void)
         settle();
         for (uint32_t i = 0; i < NODES; i++)
             CHECK_EQUAL(next_kind(agents[i]), i == target ? AGENT_SIGNAL : 0);
+    }
+    end();
+}
+
+static void test_the_root_stops_once_for_all_ranks(void)
+{
+    begin();
+    for (uint32_t round = 0; round < 2; round++) {
+        for (uint32_t i = 0; i < NODES; i++)
+            agent_report_stop(agents[i], SIGNAL_TTIN);
+        settle();
+        CHECK_EQUAL(next_kind(root), AGENT_STOPPED);
+        if (round)
+            CHECK_EQUAL(next_kind(root), 0);
+        agent_report_stop(agents[NODES - 1], SIGNAL_TTIN);
+        agent_signal(root, SIGNAL_CONT, AGENT_ALL);
+        settle();
+        CHECK_EQUAL(next_kind(root), 0);
     }
     end();
 }
@@ -151,6 +170,7 @@ static void test_the_frames_keep_their_format(void)
 int main(void)
 {
     RUN(test_a_signal_for_one_node_reaches_only_that);
+    RUN(test_the_root_stops_once_for_all_ranks);
     RUN(test_the_input_follows_the_fastest_and_the_slowest_reader);
     RUN(test_a_round_keeps_the_order_of_the_nodes);
     RUN(test_ranks_with_different_interfaces_do_not_hang);

@@ -72,7 +72,7 @@ static void test_an_mpi_job_with_agents_can_fill_the_cluster(void)
     world.classes = CLUSTER_MAY_NODES;
     const uint64_t full = submit("mpi=yes;count=12798;cpu=1;restart=on-failure");
     failover();
-    CHECK(!sched_find(s, early)->spec.has_agents && sched_find(s, full)->spec.has_agents);
+    CHECK(!sched_find(s, early)->spec.agents_secret && sched_find(s, full)->spec.agents_secret);
     CHECK_EQUAL(job(full).running, 12798);
     exit_on(50, full, 1);
     obey_stops();

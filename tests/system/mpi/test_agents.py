@@ -69,6 +69,22 @@ def test_a_slow_reader_loses_no_line(sh):
     assert lines == "120000 0\n"
 
 
+def test_a_lost_standard_error_fails_the_step(sh):
+    assert "cannot write the standard error" in sh("srun -Q -N2 -e /dev/full sh -c 'echo lost >&2'", status=1)
+
+
+def test_a_signal_for_the_job_reaches_the_ranks_that_have_not_started(sh):
+    job = submit(sh, "", "trap : TERM; srun -O -n400 sh -c 'echo ready; exec sleep 999'; echo status $?")
+    sh(f"until grep -qs ready /data/w/out; do :; done; job signal {job} TERM")
+    await_text(sh, "status 143")
+
+
+def test_the_ranks_of_two_jobs_look_for_their_agents_under_different_secrets(sh):
+    secrets = {sh(f"run --job --wait --name secret{n} --mpi printenv SHOAL_MPI_SECRET >/dev/null 2>&1; job logs secret{n}")
+               for n in range(2)}
+    assert len(secrets) == 2, secrets
+
+
 def test_no_rank_starts_if_a_file_cannot_be_opened(sh):
     text = sh("cd /data/w; mkdir o0 o1; srun -Q -N3 -o o%t/file touch ran; echo $?; ls")
     assert "Could not open o2/file" in text and text.split()[-3:] == ["1", "o0", "o1"]
@@ -122,3 +138,11 @@ def test_a_lost_node_ends_run_and_leaves_no_rank(sh):
             assert "node 3 was lost" in running.result()
             sh.until(lambda: not re.search("sleep|step-agent", sh("ps; true")), "the ranks to end")
     sh.all_ready()
+
+
+def test_a_restart_of_the_network_server_spares_ranks_without_sockets(sh):
+    job = submit(sh, "-w node3", f"srun -O -n2 sh -c {shlex.quote('echo ready; ' + waiting('net'))}; echo status $?")
+    await_text(sh, "ready", 2)
+    sh("service stop net; sleep 1; touch /data/net.stop", node=3)
+    await_text(sh, "status")
+    assert sh(f"job wait {job} >/dev/null; tail -1 /data/w/out") == "status 0\n"

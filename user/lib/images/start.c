@@ -49,7 +49,7 @@ static char **make_command(const char *hash, enum image_start start, const struc
     if (!command)
         return NULL;
     if (spec && spec->mpi && !spec->allocation)
-        *at++ = spec->has_agents ? RANK_PROGRAM : MPI_PROGRAM;
+        *at++ = spec->agents_secret ? RANK_PROGRAM : MPI_PROGRAM;
     if (!hash) {
         memcpy(at, words, count * sizeof *at);
         return (char **)command;

@@ -68,7 +68,7 @@ enum agent_kind {
     AGENT_OUTPUT = 9,       /* `data`, which `end.rank` has written to the descriptor `number` */
     AGENT_SUCCEEDED = 10,   /* `number` ranks; `end` has the sum of their CPU time and the highest peak */
     AGENT_FAILED = 11,      /* one rank, with `end` */
-    AGENT_STOPPED = 12,     /* a rank was stopped by the signal `number` */
+    AGENT_STOPPED = 12,     /* a rank was stopped by the signal `number`; `position` counts the SIGCONTs before */
     AGENT_NOT_STARTED = 13, /* an agent or a rank on `end.node`, because of `end.err` */
     AGENT_LOST = 14,        /* the agent on `end.node`, with `end` */
     AGENT_DONE = 15,

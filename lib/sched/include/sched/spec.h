@@ -91,7 +91,7 @@ enum sched_hold { SCHED_HOLD_NONE, SCHED_HOLD_OWNER, SCHED_HOLD_ADMIN };
 /* Optional numbers: NUMBER(key, member, format level). Each that is not 0 is stored ahead of the items,
  * as an item with the tag '#', the key and decimal digits. */
 #define SCHED_NUMBERS(NUMBER)                                                                                          \
-    NUMBER('a', has_agents, LEVEL_STEP_AGENTS)                                                                         \
+    NUMBER('a', agents_secret, LEVEL_STEP_AGENTS)                                                                      \
     NUMBER('l', mail_types, LEVEL_MAIL)                                                                                \
     NUMBER('z', scratch_mib, LEVEL_KEPT_SPECS)                                                                         \
     NUMBER('j', min_nodes, LEVEL_JOB_RANGES)                                                                           \
@@ -158,28 +158,28 @@ struct sched_spec {
     uint32_t overlap;                  /* enum sched_overlap */
     uint32_t version;                  /* set by the scheduler at an update */
     uint32_t mpi;                      /* 1: the ranks start, fail and restart together */
-    uint32_t has_agents;           /* 1, from the scheduler: its MPI ranks meet through agents, and not through keys */
-    uint32_t movable;              /* 1: its tasks can be saved, and continue elsewhere */
-    uint32_t checkpoint_ms;        /* 0: they are saved only to move */
-    uint32_t undo;                 /* enum sched_undo */
-    uint32_t hold;                 /* enum sched_hold */
-    uint32_t begin_s;              /* Unix time before which no task starts */
-    uint32_t deadline_s;           /* Unix time by which its tasks must be able to end */
-    uint32_t missed_deadline_s;    /* the scheduler moves `deadline_s` here when they no longer can */
-    uint32_t nice;                 /* an int32_t; at the same priority, lower goes first */
-    uint32_t after_either;         /* 1: one of its dependencies is enough */
-    uint32_t singleton;            /* 1: it waits for its owner's earlier jobs of the same name */
-    uint32_t warn_ms, warn_signal; /* a task gets the signal this long before its time limit */
-    uint32_t warn_target;          /* enum job_signal_target */
-    uint32_t allocation;           /* 1, with `mpi`: ranks hold nodes for steps; only rank 0 runs the command */
-    uint32_t min_nodes, max_nodes; /* of an allocation whose `count` the scheduler chooses; 0: it is fixed */
-    uint32_t min_timeout_s;        /* down to which the time limit may be lowered; 0: it is fixed */
-    uint32_t exclusive;            /* 1: a task has its node to itself */
-    uint32_t append;               /* 1: the files of SCHED_STDOUT and SCHED_STDERR are not emptied */
-    uint32_t rerun_lost;           /* 1: a lost attempt is repeated even under the restart policy `never` */
-    uint32_t scratch_mib;          /* the limit of a task's scratch directory and layer; 0: the node's default */
-    uint32_t stop_signal;          /* 0: SIGTERM */
-    uint32_t health_interval_ms;   /* this and the next two: 0 is the default */
+    uint32_t agents_secret;            /* not 0: its MPI ranks meet through agents, which they find by this */
+    uint32_t movable;                  /* 1: its tasks can be saved, and continue elsewhere */
+    uint32_t checkpoint_ms;            /* 0: they are saved only to move */
+    uint32_t undo;                     /* enum sched_undo */
+    uint32_t hold;                     /* enum sched_hold */
+    uint32_t begin_s;                  /* Unix time before which no task starts */
+    uint32_t deadline_s;               /* Unix time by which its tasks must be able to end */
+    uint32_t missed_deadline_s;        /* the scheduler moves `deadline_s` here when they no longer can */
+    uint32_t nice;                     /* an int32_t; at the same priority, lower goes first */
+    uint32_t after_either;             /* 1: one of its dependencies is enough */
+    uint32_t singleton;                /* 1: it waits for its owner's earlier jobs of the same name */
+    uint32_t warn_ms, warn_signal;     /* a task gets the signal this long before its time limit */
+    uint32_t warn_target;              /* enum job_signal_target */
+    uint32_t allocation;               /* 1, with `mpi`: ranks hold nodes for steps; only rank 0 runs the command */
+    uint32_t min_nodes, max_nodes;     /* of an allocation whose `count` the scheduler chooses; 0: it is fixed */
+    uint32_t min_timeout_s;            /* down to which the time limit may be lowered; 0: it is fixed */
+    uint32_t exclusive;                /* 1: a task has its node to itself */
+    uint32_t append;                   /* 1: the files of SCHED_STDOUT and SCHED_STDERR are not emptied */
+    uint32_t rerun_lost;               /* 1: a lost attempt is repeated even under the restart policy `never` */
+    uint32_t scratch_mib;              /* the limit of a task's scratch directory and layer; 0: the node's default */
+    uint32_t stop_signal;              /* 0: SIGTERM */
+    uint32_t health_interval_ms;       /* this and the next two: 0 is the default */
     uint32_t health_timeout_ms, health_retries;
     uint32_t from_image; /* a bit for each setting that the image has supplied */
     uint32_t mail_types; /* enum mail_type */

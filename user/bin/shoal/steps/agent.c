@@ -120,6 +120,16 @@ static void handle_events_until(bool (*is_over)(void))
     }
 }
 
+static bool lacks_event(void)
+{
+    return !agent_has_event(member.agent);
+}
+
+void node_handle_events(void)
+{
+    handle_events_until(lacks_event);
+}
+
 /* ---- starting ---- */
 
 static void await_plan(void)

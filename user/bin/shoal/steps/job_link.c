@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <stddef.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <sys/un.h>
@@ -17,7 +18,9 @@ union rights {
 static socklen_t address_of(const char *world, struct sockaddr_un *address)
 {
     *address = (struct sockaddr_un){.sun_family = AF_UNIX};
-    const int length = snprintf(address->sun_path + 1, sizeof address->sun_path - 1, "shoal-mpi-%s", world);
+    const char *secret = getenv("SHOAL_MPI_SECRET");
+    const int length = snprintf(address->sun_path + 1, sizeof address->sun_path - 1, "shoal-mpi-%.48s-%.16s", world,
+                                secret ? secret : "");
     return (socklen_t)(offsetof(struct sockaddr_un, sun_path) + 1 + (size_t)length);
 }
 

@@ -3,7 +3,8 @@
  *
  *  1. Rank 0 starts the root. That waits until all tasks run, and starts each node's agent within the task of the
  *     node's lowest rank. So no program starts before every rank has a place.
- *  2. A rank connects to a Unix socket whose abstract name is the world's. Both ends check the other's user.
+ *  2. A rank connects to a Unix socket whose abstract name has the job's secret, so no other account can take the name
+ *     first. Both ends check the other's user.
  *  3. A rank whose program fails ends at once. The scheduler stops the others, so only that rank counts as failed.
  *  4. A rank whose program succeeds tells its agent, which accepts that or gives it a status and a reason. An accepted
  *     rank stays until its agent has ended, since the agent may run within its task.

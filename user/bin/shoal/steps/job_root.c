@@ -71,14 +71,20 @@ static bool still_runs(uint32_t node)
     return memory_bytes != 0;
 }
 
-/* If the agent has gone with its task or its node, that is the job's cause, and the scheduler stops rank 0. */
+/* The scheduler stops rank 0 after another task has failed or a node is lost, and that is then the job's cause. With
+ * another stop signal than SIGTERM, this process ends at the end of the grace period. */
+static bool is_stopped_in_time(void)
+{
+    sigset_t stops;
+    sigemptyset(&stops);
+    sigaddset(&stops, SIGTERM);
+    return sigtimedwait(&stops, NULL, &(struct timespec){.tv_sec = PATIENCE_S}) == SIGTERM;
+}
+
 static int tell_fault(const struct agent_event *fault)
 {
     const struct group_end ended = root_end_of(fault);
-    sigset_t stop;
-    sigemptyset(&stop);
-    sigaddset(&stop, SIGTERM);
-    if (!still_runs(ended.node) && sigtimedwait(&stop, NULL, &(struct timespec){.tv_sec = PATIENCE_S}) == SIGTERM)
+    if (!still_runs(ended.node) && is_stopped_in_time())
         return 0;
     if (fault->kind == AGENT_NOT_STARTED)
         return tell_start(node_text(ended.node), "step-agent", ended.err);
@@ -89,6 +95,7 @@ static int tell_fault(const struct agent_event *fault)
 int job_root_run(const char *world, char **words)
 {
     struct agent_event event;
+    uint32_t failed = UINT32_MAX;
     sigset_t all;
     signal(SIGUSR1, SIG_IGN);
     signal(SIGUSR2, SIG_IGN);
@@ -98,8 +105,13 @@ int job_root_run(const char *world, char **words)
     sigfillset(&all); /* the ranks may still need their agents after a signal to stop */
     sigprocmask(SIG_SETMASK, &all, NULL);
     root_start_at(&job.layout, job.sites, (struct step_details){.is_of_job = true, .world = world}, words);
-    while (root_next(&event) && event.kind != AGENT_DONE)
+    while (root_next(&event) && event.kind != AGENT_DONE) {
         if (event.kind == AGENT_LOST || event.kind == AGENT_NOT_STARTED)
             return tell_fault(&event);
-    return 0;
+        if (event.kind == AGENT_FAILED)
+            failed = event.end.rank;
+    }
+    if (failed == UINT32_MAX || is_stopped_in_time())
+        return 0;
+    return fail("rank %u has lost its connection to its agent", failed), STATUS_NO_NODE;
 }

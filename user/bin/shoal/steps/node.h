@@ -10,6 +10,9 @@
 /* The ranks' numbers and their progress in MPI. It exists also for ranks that get no PMI. */
 extern struct agent_world world;
 
+/* agent.c. For the main thread, without the lock: handles the events that have come, and waits for none. */
+void node_handle_events(void);
+
 /* Who has the ranks' processes. */
 struct rank_source {
     void (*start)(char **words); /* this and the next: without the lock */
@@ -57,7 +60,7 @@ void pmi_release_barrier(void);
 
 /* These two without the lock. The first keeps this process's present variables for the server. */
 void pmix_prepare(const struct mpi_world *mpi, char **words);
-void pmix_accept(int listener);
+bool pmix_accept(int listener); /* false: the listener has failed */
 /* No server starts before this, since its fork would copy the handles of a rank that is being started. */
 void pmix_allow_server(void);
 /* Takes note of AGENT_PART and AGENT_ROUND. */

@@ -4,7 +4,6 @@
 #include "input.h"
 #include "node.h"
 
-#include <abi/signal.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <idl/control.h>
@@ -17,11 +16,13 @@
 #include "../slurm/srun/srun.h"
 
 #define LINE_BYTES 600u
+#define SIGNALS    32
 #define RUN_WORDS  3u /* task-start, "--" and the final NULL */
 
 static struct {
-    handle_t *controls;     /* by index; HANDLE_NONE until the rank has started */
-    uint64_t early_signals; /* that came before the ranks; for the main thread */
+    handle_t *controls;            /* by index; HANDLE_NONE until the rank has started */
+    uint32_t started;              /* this and the next: for the main thread */
+    uint32_t missed_from[SIGNALS]; /* by signal: one more than the first index that has missed it, or 0 */
     _Atomic uint32_t idle_reapers;
     handle_t stops, no_input;
 } ranks;
@@ -63,15 +64,48 @@ static void *reap_thread(void *unused)
 
 /* ---- signals ---- */
 
+static void note_missed(int number, uint32_t first)
+{
+    if (number < SIGNALS && !ranks.missed_from[number])
+        ranks.missed_from[number] = first + 1;
+}
+
+static void signal_from(uint32_t first, int number)
+{
+    for (uint32_t index = first; index < ranks.started; index++)
+        (void)task_signal(ranks.controls[index], number);
+}
+
 static void signal_all(int number)
 {
-    if (!ranks.controls) {
-        ranks.early_signals |= SIGNAL_BIT(number);
-        return;
-    }
-    for (uint32_t index = 0; index < world.numbers.count; index++)
-        if (ranks.controls[index])
-            (void)task_signal(ranks.controls[index], number);
+    signal_from(0, number);
+    note_missed(number, ranks.started);
+    if (number == SIGCONT)
+        ranks.missed_from[SIGSTOP] = ranks.missed_from[SIGTSTP] = ranks.missed_from[SIGTTIN] =
+            ranks.missed_from[SIGTTOU] = 0;
+}
+
+/* A signal for the whole job has reached only the ranks that existed. The last one may or may not have it. */
+static void note_job_signals(void)
+{
+    static const int numbers[] = {SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1, SIGUSR2};
+    sigset_t pending;
+    sigpending(&pending);
+    for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++)
+        if (sigismember(&pending, numbers[i]))
+            note_missed(numbers[i], ranks.started ? ranks.started - 1 : 0);
+}
+
+/* A signal that would end any rank that starts now, or 0. */
+static int ending_signal(void)
+{
+    static const int numbers[] = {SIGKILL, SIGTERM, SIGINT, SIGHUP, SIGQUIT};
+    node_handle_events();
+    note_job_signals();
+    for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++)
+        if (ranks.missed_from[numbers[i]])
+            return numbers[i];
+    return 0;
 }
 
 /* On the root's node, the terminal stops the root together with the ranks. */
@@ -192,29 +226,40 @@ static void prepare_node(char **program)
     steps_start_thread(reap_thread, NULL);
 }
 
-static bool is_killed(void)
+static void end_unstarted(uint32_t index, int number)
 {
-    member_lock();
-    const bool killed = agent_is_killed(member.agent);
-    member_unlock();
-    return killed;
+    const struct agent_end end = {.rank = world.numbers.at[index],
+                                  .node = agent_plan(member.agent)->sites->node,
+                                  .cause = EXIT_KILLED,
+                                  .code = (uint32_t)number};
+    ranks_expect(index);
+    ranks_note_start(index);
+    ranks_note_end(index, &end);
 }
 
-/* It gives up when the step is killed, or a rank cannot be started. */
+/* It gives up at a signal that ends the step, and at a rank that cannot be started. */
 static void start(char **program)
 {
     handle_t service;
     prepare_node(program);
     err_t err = os_spawn_service(soon(), &service);
-    for (uint32_t index = 0; !err && index < world.numbers.count && !is_killed(); index++)
-        err = start_rank(index, service, program);
+    int ending = ending_signal();
+    while (!err && !ending && ranks.started < world.numbers.count) {
+        err = start_rank(ranks.started, service, program);
+        if (!err)
+            ranks.started++;
+        ending = ending_signal();
+    }
     member_lock();
     if (err)
         agent_report_not_started(member.agent, err);
+    for (uint32_t index = ranks.started; !err && index < world.numbers.count; index++)
+        end_unstarted(index, ending);
     pmix_allow_server();
     member_unlock();
-    for (uint64_t early = ranks.early_signals; early; early &= early - 1)
-        signal_all(__builtin_ctzll(early));
+    for (int number = 1; number < SIGNALS; number++)
+        if (ranks.missed_from[number])
+            signal_from(ranks.missed_from[number] - 1, number);
 }
 
 const struct rank_source own_ranks = {start, signal_all, stop, conclude};

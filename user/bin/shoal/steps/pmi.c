@@ -91,7 +91,8 @@ static void *serve_thread(void *unused)
             slurm_die("cannot wait for PMI requests: %s", strerror(errno));
         for (int i = 0; i < count; i++) {
             if (ready[i].data.u32 == LISTENER) {
-                pmix_accept(pmi.listener);
+                if (!pmix_accept(pmi.listener)) /* as after a restart of the network server; only PMIx then fails */
+                    close(pmi.listener);
                 continue;
             }
             member_lock();

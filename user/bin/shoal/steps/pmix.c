@@ -272,13 +272,12 @@ static void *connection_thread(void *socket)
 
 /* ---- for the agent ---- */
 
-void pmix_accept(int listener)
+bool pmix_accept(int listener)
 {
     const int client = accept_own_user(listener, NULL, NULL);
     if (client >= 0)
         steps_start_thread(connection_thread, (void *)(intptr_t)client);
-    else if (errno != ECONNABORTED && errno != EAGAIN)
-        slurm_die("cannot accept a connection for PMIx: %s", strerror(errno));
+    return client >= 0 || errno == ECONNABORTED || errno == EAGAIN;
 }
 
 void pmix_prepare(const struct mpi_world *mpi, char **words)

@@ -183,13 +183,17 @@ void root_start(const struct agent_layout *layout, const uint32_t *nodes, struct
     free(sites);
 }
 
-/* False: the standard output has failed. */
+/* False: the stream has failed. main() reports that for the standard output. */
 static bool flush(void)
 {
     FILE *out = root.unflushed;
     root.unflushed = NULL;
     root.unflushed_bytes = 0;
-    return !out || (fflush(out) == 0 && !ferror(out)) || out != stdout;
+    if (!out || (fflush(out) == 0 && !ferror(out)))
+        return true;
+    if (out == stderr)
+        fail("cannot write the standard error of the tasks: %s", strerror(errno));
+    return false;
 }
 
 static bool print(const struct agent_event *output)
@@ -204,7 +208,7 @@ static bool print(const struct agent_event *output)
     lines_write(lines, output->end.rank, label, output->data, output->bytes);
     root.unflushed = lines->out;
     root.unflushed_bytes += bytes;
-    return true;
+    return !ferror(lines->out) || flush();
 }
 
 static bool take_event(struct agent_event *event_out, bool waits)

@@ -7,6 +7,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <mpi/start.h>
+#include <os/sync.h>
 #include <poll.h>
 #include <shoal/spawn.h>
 #include <signal.h>
@@ -20,9 +21,8 @@
 static struct {
     uint32_t number;
     pid_t root, program; /* 0: it does not run */
-    int link;            /* -1: the agent has gone */
-    int status;          /* of the program, from waitpid */
-    bool is_accepted;
+    int link;
+    struct os_semaphore is_released; /* its agent has accepted it, and has ended */
 } rank;
 static volatile sig_atomic_t is_stopping;
 
@@ -46,7 +46,7 @@ static _Noreturn void give_up(const char *what)
 /* The program gets the same signals, and may take its time. */
 static void note_signal(int number)
 {
-    if (number != SIGUSR1 && number != SIGUSR2 && number != SIGCHLD)
+    if (number != SIGUSR1 && number != SIGUSR2)
         is_stopping = true;
 }
 
@@ -73,20 +73,18 @@ static _Noreturn void end_like(int status)
     _exit(128 + WTERMSIG(status));
 }
 
-/* True: the child has ended. */
-static bool reap(pid_t *child, int *status_out)
+/* A wait fails if the process server has restarted. Returns the child that has ended, or 0. */
+static pid_t reap(int options, int *status_out)
 {
-    if (!*child || waitpid(*child, status_out, WNOHANG) != *child)
-        return false;
-    *child = 0;
-    return true;
-}
-
-static void watch_root(void)
-{
-    int status;
-    if (!is_stopping && reap(&rank.root, &status) && status)
-        end_like(status);
+    const pid_t child = waitpid(-1, status_out, options);
+    if (child < 0 && errno != EINTR)
+        give_up("cannot wait for its program");
+    if (child <= 0 || child != rank.root)
+        return child < 0 ? 0 : child;
+    rank.root = 0;
+    if (*status_out && !is_stopping)
+        end_like(*status_out);
+    return child;
 }
 
 /* ---- starting ---- */
@@ -102,7 +100,8 @@ static int join(struct mpi_world *world)
             break;
         if (errno != ECONNREFUSED && errno != EINTR)
             give_up("cannot reach the node's agent");
-        watch_root();
+        if (rank.root)
+            (void)reap(WNOHANG, &(int){0});
         usleep(pause_us);
     }
     job_link_send(rank.link, &(struct job_link_message){JOB_LINK_JOIN, rank.number, ""}, -1);
@@ -136,50 +135,50 @@ static pid_t fork_or_exit(const char *name)
 
 /* ---- running ---- */
 
-static void read_link(void)
+static void *read_link(void *unused)
 {
     struct job_link_message message;
-    while (rank.link >= 0 && poll(&(struct pollfd){.fd = rank.link, .events = POLLIN}, 1, 0) > 0) {
-        if (!job_link_receive(rank.link, &message, NULL)) {
-            close(rank.link);
-            rank.link = -1;
-        } else if (message.kind == JOB_LINK_STOP) {
+    bool is_accepted = false;
+    while (job_link_receive(rank.link, &message, NULL)) {
+        if (message.kind == JOB_LINK_STOP) {
             fail("%s", message.text);
             _exit((int)message.number);
-        } else {
-            rank.is_accepted = true;
         }
+        is_accepted = true;
     }
+    if (is_accepted)
+        os_semaphore_post(&rank.is_released);
+    return NULL;
 }
 
-static void conclude_program(void)
+static bool has_agent(void)
 {
+    return poll(&(struct pollfd){.fd = rank.link, .events = POLLRDHUP}, 1, 0) <= 0;
+}
+
+static void conclude_program(int status)
+{
+    rank.program = 0;
     handle_stop_signals(SIG_DFL);
-    if (WIFSIGNALED(rank.status) && WEXITCAUSE(rank.status) == EXIT_MEMORY)
+    if (WIFSIGNALED(status) && WEXITCAUSE(status) == EXIT_MEMORY)
         fail("rank %u ran out of memory", rank.number);
-    read_link();
-    if (is_stopping || (rank.status && rank.link >= 0))
-        end_like(rank.status);
-    if (rank.link >= 0)
+    if (is_stopping || (status && has_agent()))
+        end_like(status);
+    if (!status)
         job_link_send(rank.link, &(struct job_link_message){.kind = JOB_LINK_SUCCEEDED}, -1);
 }
 
 static void await_end(void)
 {
-    sigset_t ends, before;
-    sigemptyset(&ends);
-    sigaddset(&ends, SIGCHLD);
-    sigprocmask(SIG_BLOCK, &ends, &before);
-    sigdelset(&before, SIGCHLD);
-    for (;;) {
-        watch_root();
-        if (reap(&rank.program, &rank.status))
-            conclude_program();
-        read_link();
-        if (rank.is_accepted && rank.link < 0 && !rank.root)
-            return;
-        (void)ppoll(&(struct pollfd){.fd = rank.link, .events = POLLIN}, 1, NULL, &before);
+    steps_start_thread(read_link, NULL);
+    while (rank.program || rank.root) {
+        int status;
+        const pid_t child = reap(0, &status);
+        if (child && child == rank.program)
+            conclude_program(status);
     }
+    while (os_semaphore_wait(&rank.is_released, DEADLINE_NEVER) != E_OK)
+        continue;
 }
 
 int step_rank_run(int argc, char **argv)
@@ -189,7 +188,7 @@ int step_rank_run(int argc, char **argv)
     if (argc < 2)
         return usage();
     rank.number = (uint32_t)strtoul(variable("SHOAL_RANK"), NULL, 10);
-    set_handler((int[]){SIGUSR1, SIGUSR2, SIGCHLD, 0}, note_signal);
+    set_handler((int[]){SIGUSR1, SIGUSR2, 0}, note_signal);
     if (rank.number == 0) {
         rank.root = fork_or_exit("step-agent");
         if (rank.root == 0)

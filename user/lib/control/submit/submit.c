@@ -256,6 +256,9 @@ static err_t resolve(struct control_submission *s, const struct sched_draft *sou
         return E_INVALID;
     if (!inputs_add_paths(s))
         return E_INVALID;
+    if (spec->mpi && !spec->allocation && s->level >= LEVEL_STEP_AGENTS &&
+        getentropy(&spec->agents_secret, sizeof spec->agents_secret) != 0)
+        return control_fail(s->control, E_IO, "no random number for the job's agents: %s", strerror(errno));
     warn_of_unsent_mail(s, source);
     if (s->level && sched_spec_level(spec) > s->level) /* a scheduler of release 0.2 would ignore the option */
         return control_fail(

@@ -138,6 +138,8 @@ static char **make_environment(struct words *w, const struct task *task, const c
     add(w, "SHOAL_COUNT=%u", task->row.count);
     add(w, "SHOAL_ATTEMPT=%u", task->row.attempt);
     add(w, "SHOAL_NODE=%u", task->row.node);
+    if (spec->agents_secret)
+        add(w, "SHOAL_MPI_SECRET=%x", spec->agents_secret);
     if (spec->millicores)
         add(w, "SHOAL_CPUS=%u", (spec->millicores + 999) / 1000);
     add(w, "SHOAL_SCRATCH=%s", task->scratch);
