@@ -1,5 +1,5 @@
 /* Shared mappings and fallocate, each together with locks, stat, quotas and full disks. */
-#include "files/accounts/promises.h"
+#include "files/accounts/reservations.h"
 #include "files/contents/allocate.h"
 #include "mapper.h"
 #include "mappings/mapped.h"
@@ -35,7 +35,7 @@ static void remove_all(void)
         OK(opener_close(&file));
     }
     pause_for(3 * SECOND);
-    EXPECT(!on(1)->mappings->count && !on(1)->files->pinned_blocks && !on(1)->space->promising_files);
+    EXPECT(!on(1)->mappings->count && !on(1)->files->pinned_blocks && !on(1)->space->reserving_files);
     expect_no_garbage(on(1), 0);
 }
 

@@ -5,7 +5,7 @@
  * 2. Servers restart, nodes are cut off or lost, locks pass on, and the last free space comes and goes.
  * 3. The space is free again, and no call may fail. */
 #include "mixed.h"
-#include "files/accounts/promises.h"
+#include "files/accounts/reservations.h"
 #include "mapper.h"
 #include "mappings/mapped.h"
 
@@ -179,7 +179,7 @@ static void expect_nothing_held(void)
 {
     pause_for(3 * SECOND);
     for (uint32_t node = 1; node <= world.count; node++)
-        EXPECT(!on(node)->mappings->count && !on(node)->files->pinned_blocks && !on(node)->space->promising_files &&
+        EXPECT(!on(node)->mappings->count && !on(node)->files->pinned_blocks && !on(node)->space->reserving_files &&
                !on(node)->files->buffered_bytes);
 }
 

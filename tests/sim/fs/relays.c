@@ -162,7 +162,7 @@ static void servers_queue(void)
     for (uint32_t node = 1; node <= MACHINES_MAX; node++)
         if (node != other)
             spawn(on(node), stand_in_queue);
-    pause_for(MACHINES_MAX * FRONT_TERM);
+    pause_for(MACHINES_MAX * FRONT_TIME);
     EXPECT(served == MACHINES_MAX - 1);
     power_on(other);
     await_health(on(keeper));

@@ -279,8 +279,7 @@ static void idle_writer_is_tidied(void)
     pause_for(4 * PATIENCE);
     OK(write_file(on(1), "other", 0, text("x")));
     pause_for(SECOND);
-    for (uint32_t i = 0; i < PERMIT_BUCKETS; i++)
-        EXPECT(!on(1)->order->permit_tables[i]);
+    EXPECT(!on(1)->order->permit_tables.count);
     end_case("idle");
 }
 

@@ -429,8 +429,7 @@ void scenario_write_order(void)
     }
     pause_for(SECOND); /* for the last closes to arrive */
     for (uint32_t node = 1; node <= NODES; node++)
-        for (uint32_t i = 0; i < PERMIT_BUCKETS; i++)
-            EXPECT(!on(node)->order->permit_tables[i]);
+        EXPECT(!on(node)->order->permit_tables.count);
     arbiter_is_lost(true);
     arbiter_is_lost(false);
     writer_is_lost();

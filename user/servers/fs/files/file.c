@@ -101,7 +101,7 @@ void file_put(struct file *file)
     list_remove(&file->activity);
     permits_close(file);
     value_drop(file->inode.value);
-    ASSERT(!file->grants.bytes && !file->blocks.bytes && !file->promise.opener && !file->outcome);
+    ASSERT(!file->grants.bytes && !file->blocks.bytes && !file->reservation.opener && !file->outcome);
     array_free(&file->locks);
     array_free(&file->grants);
     array_free(&file->uses);
@@ -166,10 +166,10 @@ err_t file_retry(struct file *file, err_t (*attempt)(struct file *, void *), voi
     return err;
 }
 
-err_t file_swap(struct file *file, const struct inode *next, struct terms terms)
+err_t file_swap(struct file *file, const struct inode *next, struct conditions conditions)
 {
     struct value *written;
-    TRY(inode_swap(file->fs, next, terms, &written));
+    TRY(inode_swap(file->fs, next, conditions, &written));
     uint32_t overtaken = file->overtaken;
     file_adopt(file, written);
     file->overtaken = overtaken;
@@ -205,7 +205,7 @@ void files_visit_active(struct fs *fs, void (*visit)(struct file *, void *), voi
     list_for_each_safe(node, &fs->files->active)
     {
         const struct file *file = container_of(node, struct file, activity);
-        if (file->commit_at || file->promise.opener || file->mapping || file->locks_unpublished)
+        if (file->commit_at || file->reservation.opener || file->mapping || file->locks_unpublished)
             array_add(&ids, SLICE_OF(file->id));
         else
             list_remove(node);

@@ -10,9 +10,9 @@
 
 #include <base/list.h>
 
-#define FILE_SIZE_KEPT   UINT64_MAX /* for file_resize and file_commit_chosen */
-#define OFFSET_UNKNOWN   UINT64_MAX
-#define WRITE_BACK_ROUND (SECOND / 2)
+#define FILE_SIZE_KEPT      UINT64_MAX /* for file_resize and file_commit_chosen */
+#define OFFSET_UNKNOWN      UINT64_MAX
+#define WRITE_BACK_INTERVAL (SECOND / 2)
 
 struct byte_range {
     uint32_t start, end;
@@ -28,17 +28,17 @@ struct block {
     enum { BLOCK_WRITTEN, BLOCK_FILLED /* gets a chunk */, BLOCK_PUNCHED /* loses it */ } fate;
     bool is_changed; /* the next commit has it. Otherwise it only has pinned pages */
     bool fills_hole;
-    uint16_t pinned;  /* a bit for each page to which a mapping may store */
-    uint16_t stored;  /* those that the host has reported dirty since their last commit */
-    uint8_t *doubted; /* NULL, or a bit for each byte; see mapped.c */
+    uint16_t pinned;    /* a bit for each page to which a mapping may store */
+    uint16_t stored;    /* those that the host has reported dirty since their last commit */
+    uint8_t *uncertain; /* NULL, or a bit for each byte; see mapped.c */
 };
 
 struct block_counts {
     uint64_t changed, holes, pinned, pinned_pages;
 };
 
-/* What fallocate has reserved; see files/accounts/promises.c. */
-struct promise {
+/* What fallocate has reserved; see files/accounts/reservations.c. */
+struct reservation {
     uint64_t opener;          /* 0: nothing */
     uint64_t allocated_bytes; /* up to which the file can grow */
     uint64_t end;             /* of the ranges that it covers */
@@ -54,9 +54,9 @@ struct allocation {
 /* What becomes of one batch of buffered writes. The file and each opener that has written to it hold a reference. */
 struct outcome {
     uint32_t refs;
-    err_t loss;           /* not E_OK: they were dropped */
-    uint64_t appended_at; /* the offset of the first append, once they are committed; else OFFSET_UNKNOWN */
-    uint64_t promised_at; /* the one that a program was told before that, or OFFSET_UNKNOWN */
+    err_t loss;               /* not E_OK: they were dropped */
+    uint64_t appended_at;     /* the offset of the first append, once they are committed; else OFFSET_UNKNOWN */
+    uint64_t reported_offset; /* the one that a program was told before that, or OFFSET_UNKNOWN */
 };
 
 /* Where a write is among the buffered ones. */
@@ -92,7 +92,7 @@ struct file {
     uint32_t buffered_for; /* the payer, for whose share they count */
     struct block_counts counts;
     uint64_t swapping_bytes; /* of growth that a swap in flight may have shown to the stores */
-    struct promise promise;
+    struct reservation reservation;
     struct allocation allocation;
     struct origin origin;    /* of the uncommitted writes */
     bool can_withdraw;       /* they are only the write of the call in progress, which repeats it after TERM_ENDED */
@@ -127,7 +127,7 @@ struct file {
     uint32_t retirements;
 };
 
-/* A file is *active* while it has buffered writes, a promise, a shared mapping or unpublished locks. Routine work
+/* A file is *active* while it has buffered writes, a reservation, a shared mapping or unpublished locks. Routine work
  * visits only those, so its cost does not grow with the number of open files. */
 struct files {
     struct hash_table open;
@@ -175,7 +175,7 @@ uint64_t file_size(const struct file *file, const struct inode *committed);
 /* Repeats `attempt` with a fresh inode for as long as its failure could come from a stale one. It does not
  * give up while it loses to the changes of others. */
 err_t file_retry(struct file *file, err_t (*attempt)(struct file *, void *), void *context);
-err_t file_swap(struct file *file, const struct inode *next, struct terms terms);
+err_t file_swap(struct file *file, const struct inode *next, struct conditions conditions);
 /* Reads for a mapping: without its stores, and with retries. */
 err_t file_read_range(struct file *file, uint64_t offset, void *to, size_t bytes);
 struct file *file_after(const struct fs *fs, const struct file *file); /* from NULL to NULL; does not block */
@@ -260,7 +260,7 @@ err_t locks_holders(struct file *file, const struct range_lock *wanted, struct a
 err_t locks_save(struct file *file, uint64_t opener, uint64_t task, uint64_t anchor);
 /* For an undo; see recovery.guard. */
 err_t locks_guard(struct file *file, uint64_t token, uint64_t task, uint64_t anchor);
-bool lock_is_parked(const struct range_lock *lock);
+bool lock_is_retained(const struct range_lock *lock);
 struct lock_count locks_count(const struct inode *inode);
 void locks_release(struct file *file, uint64_t opener);
 /* How many locks of this node another node has removed from the inode, because their grants had ended. */

@@ -84,11 +84,11 @@ err_t inode_read(struct fs *fs, uint64_t id, struct inode *inode)
     return err;
 }
 
-err_t inode_swap(struct fs *fs, const struct inode *inode, struct terms terms, struct value **result)
+err_t inode_swap(struct fs *fs, const struct inode *inode, struct conditions conditions, struct value **result)
 {
     struct buffer *encoded = inode_encode(inode);
-    err_t err =
-        record_swap(fs, (struct swap){inode->value, .payload = buffer_slice(encoded), .terms = terms}, NULL, result);
+    err_t err = record_swap(fs, (struct swap){inode->value, .payload = buffer_slice(encoded), .conditions = conditions},
+                            NULL, result);
     buffer_drop(encoded);
     return err;
 }
@@ -96,7 +96,7 @@ err_t inode_swap(struct fs *fs, const struct inode *inode, struct terms terms, s
 err_t inode_create(struct fs *fs, uint64_t id, const struct inode *inode, struct value **result)
 {
     struct buffer *encoded = inode_encode(inode);
-    err_t err = register_create(fs, id, buffer_slice(encoded), (struct terms){.growth = true}, result);
+    err_t err = register_create(fs, id, buffer_slice(encoded), (struct conditions){.growth = true}, result);
     buffer_drop(encoded);
     return err;
 }

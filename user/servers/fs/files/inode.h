@@ -115,7 +115,7 @@ struct buffer *inode_encode(const struct inode *inode); /* NULL if its type is R
 /* On success the caller drops inode->value. */
 err_t inode_read(struct fs *fs, uint64_t id, struct inode *inode);
 /* Replaces inode->value in its register. */
-err_t inode_swap(struct fs *fs, const struct inode *inode, struct terms terms, struct value **result);
+err_t inode_swap(struct fs *fs, const struct inode *inode, struct conditions conditions, struct value **result);
 err_t inode_create(struct fs *fs, uint64_t id, const struct inode *inode, struct value **result);
 /* These move no time back, although another node may have committed a later write, or have a clock that is ahead. */
 void inode_mark_written(struct inode_fields *fields, uint64_t written_ns);

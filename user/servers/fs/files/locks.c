@@ -12,9 +12,9 @@
  * A lost lock fences the reads and writes of its opener. It also fences the writes of the same account's other openers
  * on that node, unless they have locks of their own. The command that `flock` runs relies on the lock in that way.
  *
- * While a task waits in a checkpoint, the inode has *parked* copies of its locks. They bind all but that task, for as
- * long as the inode exists that they name in place of a grant. An undo parks *guards* on the whole of each file that it
- * touches. Two undos can guard one file, since at most one of them may change it.
+ * While a task waits in a checkpoint, the inode has *retained* copies of its locks. They bind all but that task, for as
+ * long as the inode exists that they name in place of a grant. An undo retains *guards* on the whole of each file that
+ * it touches. Two undos can guard one file, since at most one of them may change it.
  *
  * The server takes these locks with CLUSTER_FOR_CLIENTS, so the kernel does not freeze it and its replicas. */
 #include "files/accounts/holdings.h"
@@ -26,8 +26,8 @@
 #define LISTED_MAX 64u                /* see above */
 #define DRAW_PAUSE (10 * MILLISECOND) /* for a change of the inode; see await_joint_entry */
 #define OWN_LOCKS  1u                 /* of those that the server may have: its lease */
-#define PARKED     2u                 /* in place of a server, whose incarnation is odd. `opener` is the task */
-#define GUARD      1u                 /* in place of the node of a parked lock */
+#define RETAINED   2u                 /* in place of a server, whose incarnation is odd. `opener` is the task */
+#define GUARD      1u                 /* in place of the node of a retained lock */
 
 struct lock_change {
     struct range_lock wanted;
@@ -63,25 +63,25 @@ static bool conflict(const struct range_lock *held, const struct range_lock *wan
     return vfs_lock_excludes(&of_holder, &of_caller);
 }
 
-bool lock_is_parked(const struct range_lock *lock)
+bool lock_is_retained(const struct range_lock *lock)
 {
-    return lock->server == PARKED;
+    return lock->server == RETAINED;
 }
 
 static bool is_joint(const struct range_lock *lock)
 {
-    return lock->server % 2 == 0 && lock->server > PARKED;
+    return lock->server % 2 == 0 && lock->server > RETAINED;
 }
 
-static bool is_parked_by(const struct range_lock *lock, uint64_t task)
+static bool is_retained_by(const struct range_lock *lock, uint64_t task)
 {
-    return lock->server == PARKED && lock->opener == task;
+    return lock->server == RETAINED && lock->opener == task;
 }
 
 static const struct range_lock *find_conflict(const struct array *locks, const struct range_lock *wanted, uint64_t task)
 {
     EACH (const struct range_lock, held, *locks) {
-        if (conflict(held, wanted) && !is_parked_by(held, task))
+        if (conflict(held, wanted) && !is_retained_by(held, task))
             return held;
     }
     return NULL;
@@ -190,7 +190,7 @@ static err_t check_grant(struct file *file, const struct range_lock *held, const
 {
     uint64_t newest;
     bool is_flock = held->owner == FILE_LOCK_FLOCK;
-    if (held->server == PARKED)
+    if (held->server == RETAINED)
         return check_anchor(file->fs, held->grant);
     if (host_lock_newest(file->fs, name_of(file, is_flock, held->node), &newest) != E_OK)
         return E_AGAIN; /* a grant that cannot be checked counts as held */
@@ -309,7 +309,7 @@ static uint64_t join(struct array *locks, struct range_lock wanted)
         if (is_joint(held))
             return held->server;
     }
-    wanted.server = wanted.grant = (host_random() | 2 * PARKED) & ~1ull;
+    wanted.server = wanted.grant = (host_random() | 2 * RETAINED) & ~1ull;
     ASSERT(is_joint(&wanted));
     array_add(locks, SLICE_OF(wanted));
     return wanted.server;
@@ -525,7 +525,7 @@ err_t locks_holders(struct file *file, const struct range_lock *wanted, struct a
     TRY(file_refresh(file));
     EACH (const struct range_lock, held, file->inode.locks) {
         const uint32_t node = held->node;
-        bool is_new = held->server != PARKED && !is_joint(held) && conflict(held, wanted);
+        bool is_new = held->server != RETAINED && !is_joint(held) && conflict(held, wanted);
         EACH (const uint32_t, listed, *nodes) {
             is_new &= *listed != node;
         }
@@ -545,21 +545,22 @@ void locks_release(struct file *file, uint64_t opener)
     publish(file, &change);
 }
 
-/* Drops those that the task has parked for an earlier checkpoint. */
-static void park(const struct file *file, const struct lock_saving *s, struct array *locks)
+/* Drops those that the task has retained for an earlier checkpoint. */
+static void retain(const struct file *file, const struct lock_saving *s, struct array *locks)
 {
     EACH (const struct range_lock, held, file->inode.locks) {
-        if (!is_parked_by(held, s->task) || held->grant == s->anchor)
+        if (!is_retained_by(held, s->task) || held->grant == s->anchor)
             array_add(locks, SLICE_OF(*held));
     }
     EACH (const struct range_lock, own, file->locks) {
-        const struct range_lock parked = {PARKED, s->anchor, 0, own->owner, s->task, own->first, own->last, own->type};
+        const struct range_lock retained = {RETAINED, s->anchor,  0,         own->owner,
+                                            s->task,  own->first, own->last, own->type};
         bool is_listed = own->opener != s->opener;
         EACH (const struct range_lock, held, *locks) {
-            is_listed |= memcmp(held, &parked, sizeof parked) == 0;
+            is_listed |= memcmp(held, &retained, sizeof retained) == 0;
         }
         if (!is_listed)
-            array_add(locks, SLICE_OF(parked));
+            array_add(locks, SLICE_OF(retained));
     }
 }
 
@@ -586,7 +587,7 @@ static err_t try_save(struct file *file, void *context)
         return E_OK;
     next.lock_count = SLICE_OF(count);
     if (s->anchor) {
-        park(file, s, &locks);
+        retain(file, s, &locks);
         next.locks = array_slice(&locks);
     }
     err_t err = E_FULL;
@@ -611,9 +612,9 @@ static err_t locks_beside_guard(struct file *file, uint64_t task, struct array *
     }
     EACH (const struct range_lock, held, file->inode.locks) {
         const bool is_harmless = held->server == file->fs->incarnation || is_mapping(held);
-        if (is_parked_by(held, task) || (!is_harmless && check_grant(file, held, &(struct range_lock){0}) == E_OK))
+        if (is_retained_by(held, task) || (!is_harmless && check_grant(file, held, &(struct range_lock){0}) == E_OK))
             continue;
-        if (!is_harmless && (held->server != PARKED || held->node != GUARD))
+        if (!is_harmless && (held->server != RETAINED || held->node != GUARD))
             return E_AGAIN;
         array_add(locks, SLICE_OF(*held));
     }
@@ -628,7 +629,8 @@ static err_t try_guard(struct file *file, void *context)
     if (g->token && inode_tenure(&next).token != g->token)
         return E_BUSY;
     err_t err = locks_beside_guard(file, g->task, &locks);
-    struct range_lock guard = {PARKED, g->anchor, GUARD, FILE_LOCK_FLOCK, g->task, 0, UINT64_MAX, FILE_LOCK_EXCLUSIVE};
+    struct range_lock guard = {RETAINED, g->anchor, GUARD,      FILE_LOCK_FLOCK,
+                               g->task,  0,         UINT64_MAX, FILE_LOCK_EXCLUSIVE};
     array_add(&locks, SLICE_OF(guard));
     guard.owner++; /* any process, for the byte ranges */
     array_add(&locks, SLICE_OF(guard));

@@ -1,8 +1,8 @@
 /* Open file descriptions: access checks, positions and error reporting. */
 #include "files/opener.h"
-#include "files/accounts/promises.h"
 #include "files/accounts/quota.h"
 #include "files/accounts/removals.h"
+#include "files/accounts/reservations.h"
 #include "files/journaling.h"
 #include "files/names/observer.h"
 #include "files/uses.h"
@@ -30,6 +30,7 @@ struct change_request {
     bool is_current; /* the file's inode was read during this request */
 };
 
+/* Each function named for `enter` returns with the file's mutex held, also after an error. `leave` releases it. */
 static struct file *enter(const struct opener *o)
 {
     mutex_lock(&o->file->mutex);
@@ -121,22 +122,6 @@ static bool is_append(const struct opener *o, uint64_t offset)
     return offset == FILE_OFFSET_OWN && o->flags & OPEN_APPEND;
 }
 
-/* Takes the mutex, unless it fails. Another call may move the position while this one waits. */
-static err_t enter_to_write(struct opener *o, uint64_t offset, uint64_t bytes, struct permit *permit)
-{
-    for (;;) {
-        const uint64_t at = offset_of(o, offset);
-        const bool appends = is_append(o, offset);
-        TRY(permit_begin(o->file, appends ? PERMIT_APPEND : PERMIT_WRITE, range_of(at, bytes), permit));
-        enter(o);
-        const bool is_in_place = appends == is_append(o, offset) && (appends || at == offset_of(o, offset));
-        if (is_in_place && !term_has_ended(&o->file->inode, permit->term))
-            return E_OK;
-        permit_end(o->file, *permit);
-        leave(o, E_OK);
-    }
-}
-
 /* The caller holds the mutex. */
 static void complete_origin(const struct opener *o, struct permit permit, struct origin *origin)
 {
@@ -190,10 +175,10 @@ static void take_position(struct opener *o, bool is_alone)
         return;
     if (append.outcome == file->outcome && !is_alone)
         file_commit(file);
-    if (append.outcome == file->outcome && append.outcome->promised_at == OFFSET_UNKNOWN)
-        append.outcome->promised_at = file->inode.fields.bytes;
+    if (append.outcome == file->outcome && append.outcome->reported_offset == OFFSET_UNKNOWN)
+        append.outcome->reported_offset = file->inode.fields.bytes;
     if (append.outcome == file->outcome)
-        o->position = append.outcome->promised_at + append.appended_end;
+        o->position = append.outcome->reported_offset + append.appended_end;
     else if (append.outcome->appended_at != OFFSET_UNKNOWN)
         o->position = append.outcome->appended_at + append.appended_end;
     else if (append.outcome->loss)
@@ -340,8 +325,8 @@ err_t opener_close(struct opener *o)
     if (o->is_writer)
         o->file->permits.writers--;
     locks_release(enter(o), o->id);
-    if (o->file->promise.opener == o->id)
-        promise_end(o->file);
+    if (o->file->reservation.opener == o->id)
+        reservation_end(o->file);
     leave(o, E_OK);
     uses_remove(o->file, o->id);
     if (o->flags & OPEN_UNNAMED || is_last_use_of_removed(o->file)) {
@@ -418,7 +403,7 @@ err_t opener_read(struct opener *o, uint64_t offset, void *to, uint32_t bytes, u
 
 static err_t admit(struct opener *o, uint64_t offset, size_t bytes)
 {
-    TRY(promises_admit_write(o->file, bytes, o->is_limited));
+    TRY(reservations_admit_write(o->file, bytes, o->is_limited));
     if (!o->is_limited || !bytes)
         return E_OK;
     const bool is_at_position = offset == FILE_OFFSET_OWN && !(o->flags & OPEN_APPEND);
@@ -435,8 +420,8 @@ static void expect_sync(struct opener *o)
 }
 
 /* The caller holds the mutex. Ends the permit. */
-static err_t write_entered(struct opener *o, uint64_t offset, struct slice data, struct origin origin,
-                           struct permit permit)
+static err_t write_with_permit(struct opener *o, uint64_t offset, struct slice data, struct origin origin,
+                               struct permit permit)
 {
     struct file *file = o->file;
     bool own = offset == FILE_OFFSET_OWN, appends = is_append(o, offset);
@@ -462,9 +447,29 @@ static err_t write_entered(struct opener *o, uint64_t offset, struct slice data,
     return err;
 }
 
+/* Asks for a new permit if another call has moved the position meanwhile, or if the permit's term has ended. */
+static err_t write_in_order(struct opener *o, uint64_t offset, struct slice data, struct origin origin)
+{
+    for (;;) {
+        struct permit permit;
+        const uint64_t at = offset_of(o, offset);
+        const bool appends = is_append(o, offset);
+        TRY(permit_begin(o->file, appends ? PERMIT_APPEND : PERMIT_WRITE, range_of(at, data.bytes), &permit));
+        enter(o);
+        const bool is_in_place = appends == is_append(o, offset) && (appends || at == offset_of(o, offset));
+        if (!is_in_place || term_has_ended(&o->file->inode, permit.term)) {
+            permit_end(o->file, permit);
+            leave(o, E_OK);
+            continue;
+        }
+        const err_t err = leave(o, write_with_permit(o, offset, data, origin, permit));
+        if (err != TERM_ENDED)
+            return err;
+    }
+}
+
 err_t opener_write(struct opener *o, uint64_t offset, struct slice data, struct origin origin)
 {
-    struct permit permit;
     TRY(check_access(o, OPEN_WRITE));
     expect_sync(o);
     TRY(o->file->fs->journaling->watch_space(o->file->fs, origin.writer, data.bytes, 0));
@@ -477,12 +482,7 @@ err_t opener_write(struct opener *o, uint64_t offset, struct slice data, struct 
     }
     if (o->last_append.outcome && offset == FILE_OFFSET_OWN && !is_append(o, offset))
         TRY(opener_settle_position(o));
-    for (;;) {
-        TRY(enter_to_write(o, offset, data.bytes, &permit));
-        const err_t err = leave(o, write_entered(o, offset, data, origin, permit));
-        if (err != TERM_ENDED)
-            return err;
-    }
+    return write_in_order(o, offset, data, origin);
 }
 
 err_t opener_seek(struct opener *o, int64_t offset, uint32_t whence)
@@ -629,7 +629,7 @@ static err_t try_change(struct file *file, void *context)
     TRY(inode_change(&next, &r->change));
     if (!is_needless(file->inode.fields, &next.fields) || r->writer.undone_token) {
         TRY(file->fs->journaling->contents(file, &next, false, r->writer, &r->claims));
-        return file_swap(file, &next, (struct terms){.lease = r->lease});
+        return file_swap(file, &next, (struct conditions){.lease = r->lease});
     }
     bool was_current = r->is_current;
     r->is_current = true; /* file_retry reads it after a conflict */

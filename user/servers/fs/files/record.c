@@ -303,14 +303,14 @@ static struct array encode_transaction(struct slice writes, enum state state)
     return payload;
 }
 
-static err_t begin_transaction(struct fs *fs, struct slice writes, struct terms terms, struct value **record)
+static err_t begin_transaction(struct fs *fs, struct slice writes, struct conditions conditions, struct value **record)
 {
     if (fs->transactions->spare && host_now() < fs->transactions->spare_until) {
         *record = take(&fs->transactions->spare);
         return E_OK;
     }
     struct array payload = encode_transaction(writes, PENDING);
-    err_t err = register_create(fs, fs_take_ids(fs, 1), array_slice(&payload), terms, record);
+    err_t err = register_create(fs, fs_take_ids(fs, 1), array_slice(&payload), conditions, record);
     array_free(&payload);
     return err;
 }
@@ -359,8 +359,8 @@ static err_t first_error(const struct swap *swaps, size_t count)
 
 /* Places the intents, gives the record that state, and creates a spare. `written` gets the intents and then the record,
  * with NULL for each swap that has failed. */
-static err_t write_transaction(struct fs *fs, struct slice writes, struct terms terms, const struct value *record,
-                               enum state state, struct value **written)
+static err_t write_transaction(struct fs *fs, struct slice writes, struct conditions conditions,
+                               const struct value *record, enum state state, struct value **written)
 {
     const struct record_write *write = writes.at;
     const size_t count = writes.bytes / sizeof *write, early = state == STAGED ? 0 : count;
@@ -369,10 +369,10 @@ static err_t write_transaction(struct fs *fs, struct slice writes, struct terms 
     struct swap *swaps = allocate((count + 2) * sizeof *swaps), *spare = &swaps[count + 1];
     for (size_t i = 0; i <= count; i++) {
         payloads[i] = i < count ? encode_intent(record->id, &write[i]) : encode_transaction(writes, state);
-        swaps[i] =
-            (struct swap){i < count ? write[i].expected : record, .payload = array_slice(&payloads[i]), .terms = terms};
+        swaps[i] = (struct swap){i < count ? write[i].expected : record, .payload = array_slice(&payloads[i]),
+                                 .conditions = conditions};
     }
-    *spare = (struct swap){.id = fs_take_ids(fs, 1), .payload = SLICE_OF(pending), .terms = {.growth = true}};
+    *spare = (struct swap){.id = fs_take_ids(fs, 1), .payload = SLICE_OF(pending), .conditions = {.growth = true}};
     register_swap_many(fs, swaps, early);
     const uint64_t started = host_now();
     if (!first_error(swaps, early))
@@ -433,24 +433,25 @@ static bool ensure_abort(struct fs *fs, const struct value *record, err_t err)
     return was_deleted;
 }
 
-err_t records_swap(struct fs *fs, struct slice writes, struct terms terms)
+err_t records_swap(struct fs *fs, struct slice writes, struct conditions conditions)
 {
     const struct record_write *first = writes.at;
     size_t count = writes.bytes / sizeof *first;
     if (count == 1)
-        return record_swap(fs, (struct swap){first->expected, .payload = buffer_slice(first->payload), .terms = terms},
-                           NULL, NULL);
+        return record_swap(
+            fs, (struct swap){first->expected, .payload = buffer_slice(first->payload), .conditions = conditions}, NULL,
+            NULL);
     bool stages = fs_has_level(fs, LEVEL_STAGED_RECORDS);
     EACH (const struct record_write, write, writes) {
         TRY(record_settle(fs, write->expected));
         stages &= write->expected->payload.bytes > 0;
     }
     struct value *record;
-    TRY(begin_transaction(fs, writes, terms, &record));
-    terms.has_cut = true;
-    terms.cut = roster_cut(fs->roster);
+    TRY(begin_transaction(fs, writes, conditions, &record));
+    conditions.has_cut = true;
+    conditions.cut = roster_cut(fs->roster);
     struct value **written = allocate((count + 1) * sizeof(struct value *));
-    const err_t err = write_transaction(fs, writes, terms, record, stages ? STAGED : COMMITTED, written);
+    const err_t err = write_transaction(fs, writes, conditions, record, stages ? STAGED : COMMITTED, written);
     const bool aborted = ensure_abort(fs, written[count] ? written[count] : record, err);
     if (!err)
         reaper_add(fs, (struct garbage){GARBAGE_TRANSACTION, record->id, 0});

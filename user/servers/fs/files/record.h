@@ -26,7 +26,7 @@ err_t record_swap(struct fs *fs, struct swap change, struct swap *creation, stru
 /* Must succeed before such a register's value is replaced in any other way. */
 err_t record_settle(struct fs *fs, const struct value *value);
 /* Makes all writes, or none (E_CONFLICT). Needs reserved ids. */
-err_t records_swap(struct fs *fs, struct slice writes, struct terms terms);
+err_t records_swap(struct fs *fs, struct slice writes, struct conditions conditions);
 /* For a record that was made for a later transaction: true, and no transaction will use it, unless one already has. */
 bool transaction_drop_spare(struct fs *fs, uint64_t id);
 /* Finishes or aborts a transaction whose server may have died. */

@@ -1,6 +1,6 @@
 /* Commits the writes that nobody syncs, and sets the limit of the node's buffers.
  *
- * 1. Each *round* lists the files that are due. Many tasks commit them at once, so the commits share their flushes, and
+ * 1. Each pass lists the files that are due. Many tasks commit them at once, so the commits share their flushes, and
  *    a file that has to wait holds up no other.
  * 2. The buffers follow the server's memory. All servers together buffer at most half of the space that accounts must
  *    leave free, so what an account was allowed to write still fits when it is committed.
@@ -31,7 +31,7 @@ static bool is_due(const struct file *file)
     return (file->commit_at && file->commit_at <= host_now()) || file->locks_unpublished;
 }
 
-/* A file that is busy waits for the next round. */
+/* A file that is busy waits for the next pass. */
 static void commit_task(struct fs *fs, void *unused)
 {
     struct array *due = &fs->files->due;
@@ -62,7 +62,7 @@ void write_back_task(struct fs *fs, void *unused)
 {
     struct files *files = fs->files;
     const uint64_t tasks_max = smaller(larger(host_memory_bytes() / BYTES_FOR_A_TASK, TASKS_MIN), TASKS_MAX);
-    for (;; pause_for(WRITE_BACK_ROUND)) {
+    for (;; pause_for(WRITE_BACK_INTERVAL)) {
         bool has_work = false;
         limit_buffers(fs);
         array_free(&files->due);

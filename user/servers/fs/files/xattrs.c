@@ -34,7 +34,7 @@ static err_t try_xattr(struct file *file, void *context)
         TRY(quota_admit_bytes(file, growth));
     inode_mark_changed(&next);
     TRY(file->fs->journaling->contents(file, &next, false, r->writer, &r->claims));
-    return file_swap(file, &next, (struct terms){.growth = growth > 0, .lease = r->lease});
+    return file_swap(file, &next, (struct conditions){.growth = growth > 0, .lease = r->lease});
 }
 
 /* A change that finds nothing to do makes no swap, so it starts from the current inode. */

@@ -25,7 +25,7 @@ err_t collect_register(struct fs *fs, struct value *value);
 /* `owner` caches the inode between calls; it must have been read after the chunk was listed. */
 err_t collect_chunk(struct fs *fs, const struct chunk_header *chunk, struct owner *owner, bool *is_garbage);
 
-/* ---- sweep.c, visit.c, recall.c: repair the objects of the local store ---- */
+/* ---- sweep.c, visit.c, refetch.c: repair the objects of the local store ---- */
 
 void sweep_task(struct fs *fs, void *drive);
 void mend_task(struct fs *fs, void *unused);

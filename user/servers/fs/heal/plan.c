@@ -13,9 +13,9 @@ struct plan {
     const struct array *survey;
     struct roster *next;
     bool wants_memory;
-    bool shares_nodes; /* some node has several disks, so the format level permits that */
-    bool mirrors;      /* the target members stand alone */
-    bool is_crowded;   /* more nodes were surveyed than the roster can have */
+    bool shares_nodes;     /* some node has several disks, so the format level permits that */
+    bool mirrors;          /* the target members stand alone */
+    bool has_excess_nodes; /* more nodes were surveyed than the roster can have */
 };
 
 bool plan_can_use(const struct roster *roster, const struct report *report)
@@ -241,9 +241,9 @@ static void choose_target(const struct plan *p, const bool *overdue)
 {
     const struct members *current = &p->next->current;
     p->next->target.count = 0;
-    add_undrained(p, p->is_crowded ? current : NULL);
+    add_undrained(p, p->has_excess_nodes ? current : NULL);
     add_returning(p, overdue, false);
-    if (p->is_crowded)
+    if (p->has_excess_nodes)
         add_newcomers(p);
     add_drained(p, &p->roster->target);
     add_drained(p, current);
@@ -387,7 +387,7 @@ static struct plan begin_plan(const struct roster *roster, const struct array *s
         if (plan_can_use(roster, &row->report) && !(row->report.flags & REPORT_IN_MEMORY))
             p.wants_memory = false;
     }
-    p.is_crowded = node_set_count(&nodes) > ROSTER_HOSTS_MAX;
+    p.has_excess_nodes = node_set_count(&nodes) > ROSTER_HOSTS_MAX;
     return p;
 }
 

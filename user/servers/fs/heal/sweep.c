@@ -147,7 +147,7 @@ static err_t repair_store(struct schedule *plan, struct sweep *s)
     TRY(drive_of_store(fs, s->store) == drive ? E_OK : E_AGAIN);
     TRY(load_notes(plan, s));
     struct store *store = drive->replica.store;
-    TRY(recall(drive));
+    TRY(refetch(drive));
     TRY(sweep_check_epoch(s));
     uint32_t doubts_raised = store->doubts_raised;
     if (store->state.sweep.members != members_digest(fs->roster) || drive->sweep.wants_full) {

@@ -93,5 +93,5 @@ err_t audit_find_scrub(struct fs *fs, bool *is_scrubbing); /* blocks; as fs.scru
 
 err_t sweep_broadcast(struct fs *fs, enum sweep_kind kind); /* sweep.c; blocks */
 
-/* recall.c; blocks. E_OK once the store has no doubts. */
-err_t recall(struct drive *drive);
+/* refetch.c; blocks. E_OK once the store has no doubts. */
+err_t refetch(struct drive *drive);

@@ -1,6 +1,6 @@
 /* Decides when the local store is converted to format 2. It does not serve meanwhile, so the others must.
  *
- * 1. Stores take turns, under a cluster lock.
+ * 1. One store at a time is converted, under a cluster lock.
  * 2. The holder converts only if every other member has just answered that it votes on everything. A store that is
  *    being converted does not answer, so that also holds if the lock is lost or released early. */
 #include "heal/heal.h"
@@ -46,16 +46,16 @@ void upgrade_task(struct fs *fs, void *argument)
     struct lock_name name = fs_lock_name("convert", 0, 0);
     uint32_t awaited = 0;
     while (!s->format || s->format->version == 1) {
-        struct grant turn;
+        struct grant grant;
         uint64_t duration = 0;
         if (s->format && !s->corrupt && fs_has_level(fs, LEVEL_STORE_FORMAT2) &&
-            host_lock(fs, name, false, 0, &turn) == E_OK) {
+            host_lock(fs, name, false, 0, &grant) == E_OK) {
             if (others_are_up(drive, &awaited)) {
                 uint64_t started = host_now();
                 replica_call(fs, (struct rpc_header){.op = RPC_UPGRADE, .store = s->id}, NO_BYTES, NULL);
                 duration = host_now() - started;
             }
-            host_unlock(fs, name, turn);
+            host_unlock(fs, name, grant);
         }
         if (!s->format || s->format->version == 1)
             pause_for(UPGRADE_INTERVAL + FAILURE_BACK_OFF * duration);

@@ -7,7 +7,7 @@
  * - Two programs map a file writable.
  * - A task with `--undo never` makes its first change. */
 #include "journal/journal.h"
-#include "files/accounts/promises.h"
+#include "files/accounts/reservations.h"
 #include "files/accounts/reserve.h"
 #include "files/accounts/usage.h"
 #include "files/names/paths.h"

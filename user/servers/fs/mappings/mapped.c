@@ -10,14 +10,14 @@
  *    baseline are committed, so stores do not undo what another node wrote to the same page.
  * 4. The baseline changes only after a commit succeeds, so a failed one loses nothing, and the next sync repeats it.
  *    The server itself repeats only a commit that lacked space: after any other failure, the writer may have a
- *    successor. If the commit may have taken effect, its bytes are *doubted*: they count as stores even if they equal
+ *    successor. If the commit may have taken effect, its bytes are *uncertain*: they count as stores even if they equal
  *    the baseline.
  * 5. Stores are dropped if their lock was lost, if they could undo a successor's work, or if no program maps the file
  *    any more and they cannot be committed. That counts in file->failures.
  * 6. A mapping outlasts its server unless it had uncommitted stores or its file was locked. The notes show both in time
  *    for a crash at any moment. */
 #include "mappings/mapped.h"
-#include "files/accounts/promises.h"
+#include "files/accounts/reservations.h"
 #include "files/history/frozen.h"
 #include "journal/journal.h"
 #include "quorum/lease.h"
@@ -35,8 +35,8 @@
 
 struct page_pair {
     uint8_t page[PAGE_BYTES], baseline[PAGE_BYTES];
-    const uint8_t *doubted; /* as in the block */
-    size_t start;           /* within the block */
+    const uint8_t *uncertain; /* as in the block */
+    size_t start;             /* within the block */
 };
 
 static const uint8_t zeros[PAGE_BYTES];
@@ -98,7 +98,7 @@ static void put(struct host_pages *pages, uint64_t offset, struct slice data)
 static bool is_stored(const struct page_pair *pair, size_t i)
 {
     const size_t at = pair->start + i;
-    return pair->page[i] != pair->baseline[i] || (pair->doubted && pair->doubted[at / 8] >> at % 8 & 1);
+    return pair->page[i] != pair->baseline[i] || (pair->uncertain && pair->uncertain[at / 8] >> at % 8 & 1);
 }
 
 /* Returns the first byte from `at` on that is no store. It passes whole words in which every byte has changed. */
@@ -118,17 +118,17 @@ static size_t end_of_stores(const struct page_pair *pair, size_t at, size_t byte
     return at;
 }
 
-static void end_doubts(struct block *block, uint64_t offset, size_t bytes)
+static void clear_uncertain(struct block *block, uint64_t offset, size_t bytes)
 {
-    for (size_t at = offset % CHUNK_BYTES, end = at + bytes; block->doubted && at < end; at++)
-        block->doubted[at / 8] &= (uint8_t) ~(1u << at % 8);
+    for (size_t at = offset % CHUNK_BYTES, end = at + bytes; block->uncertain && at < end; at++)
+        block->uncertain[at / 8] &= (uint8_t) ~(1u << at % 8);
 }
 
 static void forget_stores(struct block *block)
 {
     block->stored = 0;
-    release(block->doubted);
-    block->doubted = NULL;
+    release(block->uncertain);
+    block->uncertain = NULL;
 }
 
 /* Reads a part of a pinned page. Returns whether it has uncommitted stores. */
@@ -136,9 +136,9 @@ static bool get_pair(const struct file *file, uint64_t offset, size_t bytes, str
 {
     get(file->mapping->cache, offset, pair->page, bytes);
     get(file->mapping->baseline, offset, pair->baseline, bytes);
-    pair->doubted = blocks_find(file, offset / CHUNK_BYTES)->doubted;
+    pair->uncertain = blocks_find(file, offset / CHUNK_BYTES)->uncertain;
     pair->start = offset % CHUNK_BYTES;
-    for (size_t i = 0; pair->doubted && i < bytes; i++)
+    for (size_t i = 0; pair->uncertain && i < bytes; i++)
         if (is_stored(pair, i))
             return true;
     return memcmp(pair->page, pair->baseline, bytes) != 0;
@@ -153,7 +153,7 @@ static void show(const struct file *file, uint64_t offset, struct slice data)
         part = (struct slice){data.at, smaller(data.bytes, PAGE_BYTES - offset % PAGE_BYTES)};
         if (host_pages_write(file->mapping->cache, offset, part) && is_pinned(file, offset)) {
             put(file->mapping->baseline, offset, part);
-            end_doubts(blocks_find(file, offset / CHUNK_BYTES), offset, part.bytes);
+            clear_uncertain(blocks_find(file, offset / CHUNK_BYTES), offset, part.bytes);
         }
     }
 }
@@ -164,7 +164,7 @@ static void forget_pages_from(struct file *file, uint64_t offset)
         EACH_PAGE (at, block, block->pinned) {
             if (at >= offset) {
                 block->pinned -= page_bit(at);
-                end_doubts(block, at, PAGE_BYTES);
+                clear_uncertain(block, at, PAGE_BYTES);
             }
         }
         block->stored &= block->pinned;
@@ -427,13 +427,13 @@ void mapping_end_stores(struct file *file, struct block *block)
     forget_stores(block);
 }
 
-void mapping_doubt_stores(struct block *block)
+void mapping_mark_uncertain(struct block *block)
 {
     EACH (const struct byte_range, range, block->ranges) {
-        if (!block->doubted)
-            block->doubted = allocate(CHUNK_BYTES / 8);
+        if (!block->uncertain)
+            block->uncertain = allocate(CHUNK_BYTES / 8);
         for (uint32_t at = range->start; at < range->end; at++)
-            block->doubted[at / 8] |= (uint8_t)(1u << at % 8);
+            block->uncertain[at / 8] |= (uint8_t)(1u << at % 8);
     }
 }
 
@@ -530,7 +530,7 @@ static err_t pin(struct file *file, uint64_t offset)
     const struct mapping *m = file->mapping;
     struct block *block = blocks_find(file, offset / CHUNK_BYTES);
     if (!block || !block->pinned)
-        TRY(m->failure == E_FULL ? E_FULL : promises_admit_store(file, offset, m->is_limited));
+        TRY(m->failure == E_FULL ? E_FULL : reservations_admit_store(file, offset, m->is_limited));
     block = blocks_enter(file, offset / CHUNK_BYTES);
     const err_t err = pin_page(file, block, offset);
     bool continues = !err && offset && is_pinned(file, offset - PAGE_BYTES);
@@ -572,7 +572,7 @@ static err_t try_fault(struct file *file, uint64_t offset, bool stores)
 }
 
 /* Cleaning frees the space that pinned blocks hold. It must have committed something, or an instruction that stores to
- * two blocks could take turns at pinning them forever. */
+ * two blocks could pin them alternately forever. */
 static err_t serve_fault(struct file *file, uint64_t offset, bool stores)
 {
     struct mapping *m = file->mapping;

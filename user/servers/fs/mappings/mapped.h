@@ -79,7 +79,7 @@ bool mapping_mark_stores(struct file *file);
 err_t mapping_refresh(struct file *file);
 void mapping_buffer_stores(struct file *file, struct block *block); /* as writes to the block */
 void mapping_end_stores(struct file *file, struct block *block);    /* those writes are committed */
-void mapping_doubt_stores(struct block *block); /* their commit has failed, but may still take effect */
+void mapping_mark_uncertain(struct block *block); /* their commit has failed, but may still take effect */
 
 struct store_basis mapping_basis_now(const struct file *file);
 /* Whether a commit of the stores could undo the work of a program that has taken over. */

@@ -50,7 +50,7 @@ static err_t commit_stores(struct file *file)
             if (!err && block->stored && block->index <= last)
                 mapping_end_stores(file, block);
             else if (err && commit.maybe_applied)
-                mapping_doubt_stores(block);
+                mapping_mark_uncertain(block);
         }
         TRY(commit_end(file, err, commit.maybe_applied));
     }

@@ -41,10 +41,10 @@ struct call {
 struct peer {
     uint64_t round_trip; /* smoothed */
     uint64_t timed_call, timed_at;
-    uint64_t silent_since, pinged_at;      /* the first is 0 after a reply */
-    uint64_t doubted_since, doubted_until; /* see quorum/probes.h */
-    bool has_failed_probe;                 /* so it is of a later release than 0.7 */
-    uint64_t awaited_until;                /* for kept_states_broadcast; 0: it has answered */
+    uint64_t silent_since, pinged_at;          /* the first is 0 after a reply */
+    uint64_t suspected_since, suspected_until; /* see quorum/probes.h */
+    bool has_failed_probe;                     /* so it is of a later release than 0.7 */
+    uint64_t awaited_until;                    /* for kept_states_broadcast; 0: it has answered */
     uint64_t crowding_told_at;
 };
 

@@ -39,7 +39,7 @@ struct broadcast {
 struct relay {
     struct queue to_merge;
     uint32_t forwards, rounds; /* tasks */
-    bool is_gathering;         /* the newest round has yet to take its questions */
+    bool is_round_open;        /* the newest round has yet to take its questions */
     uint64_t next_round_at;
 };
 

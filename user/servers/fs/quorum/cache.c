@@ -46,40 +46,16 @@ static struct value **recent_slot(struct fs *fs, uint64_t id)
     return &fs->registers->recent[id % fs->registers->recent_count];
 }
 
-/* Inlined, it would make every search save registers. */
-__attribute__((noinline)) static void grow(struct value_table *table)
+static struct value *find_kept(const struct value_table *table, uint64_t id)
 {
-    const size_t count = larger(2 * table->bucket_count + 1, BUCKETS_MIN);
-    struct value **buckets = allocate(count * sizeof(struct value *));
-    for (size_t i = 0; i < table->bucket_count; i++) {
-        for (struct value *value = table->buckets[i], *next; value; value = next) {
-            next = value->next_kept;
-            value->next_kept = buckets[value->id % count];
-            buckets[value->id % count] = value;
-        }
-    }
-    release(table->buckets);
-    table->buckets = buckets;
-    table->bucket_count = count;
+    return HASH_ITEM(hash_find(&table->values, id), struct value, link);
 }
 
-static struct value **find_kept(struct value_table *table, uint64_t id)
+/* Returns the table's reference. Accepts NULL. */
+static struct value *remove_kept(struct value_table *table, struct value *value)
 {
-    if (table->count >= table->bucket_count)
-        grow(table);
-    struct value **link = &table->buckets[id % table->bucket_count];
-    while (*link && (*link)->id != id)
-        link = &(*link)->next_kept;
-    return link;
-}
-
-/* Returns the table's reference, or NULL. */
-static struct value *remove_kept(struct value_table *table, struct value **link)
-{
-    struct value *value = *link;
     if (value) {
-        *link = value->next_kept;
-        table->count--;
+        hash_remove(&table->values, &value->link);
         table->bytes -= sizeof *value + value->encoded.bytes;
     }
     return value;
@@ -92,24 +68,31 @@ static struct value *take_kept(struct value_table *table, uint64_t id)
 
 static void advance_hand(struct value_table *table)
 {
-    for (struct value **link = &table->buckets[table->hand++ % table->bucket_count]; *link;) {
-        if ((*link)->used) {
-            (*link)->used = false;
-            link = &(*link)->next_kept;
-        } else {
-            value_drop(remove_kept(table, link));
-        }
+    for (struct hash_link *link = table->values.buckets[table->hand++ % table->values.bucket_count]; link;) {
+        struct value *value = HASH_ITEM(link, struct value, link);
+        link = link->next;
+        if (value->used)
+            value->used = false;
+        else
+            value_drop(remove_kept(table, value));
     }
+}
+
+static void grow(struct hash_table *values)
+{
+    const size_t count = larger(2 * values->bucket_count + 1, BUCKETS_MIN);
+    release(hash_resize(values, allocate(count * sizeof(struct hash_link *)), count));
 }
 
 static void add_kept(struct value_table *table, struct value *value)
 {
+    ASSERT(!find_kept(table, value->id));
+    if (table->values.count >= table->values.bucket_count)
+        grow(&table->values);
     while (table->bytes > host_memory_bytes() / KEPT_SHARE)
         advance_hand(table);
     value->used = true;
-    value->next_kept = NULL;
-    *find_kept(table, value->id) = value;
-    table->count++;
+    hash_insert(&table->values, &value->link, value->id);
     table->bytes += sizeof *value + value->encoded.bytes;
 }
 
@@ -117,9 +100,9 @@ struct value *register_cached(struct fs *fs, uint64_t id)
 {
     struct value *value = *recent_slot(fs, id);
     if (!value || value->id != id)
-        value = *find_kept(&fs->registers->kept, id);
+        value = find_kept(&fs->registers->kept, id);
     if (!value)
-        value = *find_kept(&fs->registers->leased, id);
+        value = find_kept(&fs->registers->leased, id);
     if (!value)
         return NULL;
     value->used = true;

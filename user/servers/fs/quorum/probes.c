@@ -5,7 +5,7 @@
 #include "quorum/register.h"
 
 #define CONFIRMATION_TIME (SECOND / 2)  /* in which a server that works gets to ask the lock service */
-#define DOUBT_TIME        (2 * SILENCE) /* after the last probe */
+#define SUSPICION_TIME    (2 * SILENCE) /* after the last probe */
 
 /* Blocks. */
 static err_t confirm_own_lease(struct fs *fs)
@@ -29,34 +29,34 @@ static bool probe(struct fs *fs, const struct call *call, uint64_t id, uint64_t 
     return probe.err == E_OK || call->err == E_OK;
 }
 
-/* Rule 1. Returns when the doubt began. */
-static uint64_t doubt(struct peer *peer, uint64_t since)
+/* Rule 1. Returns when the suspicion began. */
+static uint64_t suspect(struct peer *peer, uint64_t since)
 {
-    if (host_now() >= peer->doubted_until)
-        peer->doubted_since = smaller(since, peer->silent_since ? peer->silent_since : since);
-    peer->doubted_until = host_now() + DOUBT_TIME;
-    return peer->doubted_since;
+    if (host_now() >= peer->suspected_until)
+        peer->suspected_since = smaller(since, peer->silent_since ? peer->silent_since : since);
+    peer->suspected_until = host_now() + SUSPICION_TIME;
+    return peer->suspected_since;
 }
 
 enum verdict probes_await(struct fs *fs, struct call *call, uint64_t id)
 {
     const uint32_t node = call->node;
     const uint64_t began_at = host_now();
-    const bool is_in_doubt = began_at < fs_peer(fs, node)->doubted_until || rpc_is_silent(fs, node);
-    if (rpc_wait(call, began_at + (is_in_doubt ? HEDGE_DELAY : PROBE_INTERVAL)) == E_OK)
+    const bool is_suspected = began_at < fs_peer(fs, node)->suspected_until || rpc_is_silent(fs, node);
+    if (rpc_wait(call, began_at + (is_suspected ? HEDGE_DELAY : PROBE_INTERVAL)) == E_OK)
         return SERVER_WORKS;
     rpc_ping(fs, node);
-    const uint64_t lost_at = doubt(fs_peer(fs, node), began_at) + SILENCE;
+    const uint64_t lost_at = suspect(fs_peer(fs, node), began_at) + SILENCE;
     const uint64_t least = CONFIRMATION_TIME + rpc_patience(fs, node);
     const bool may_give_up = host_now() + least >= lost_at && confirm_own_lease(fs) == E_OK;
     const uint64_t deadline = larger(host_now() + least, may_give_up ? lost_at : lost_at - least);
     if (call->err == E_OK || probe(fs, call, id, deadline)) {
-        fs_peer(fs, node)->doubted_until = 0;
+        fs_peer(fs, node)->suspected_until = 0;
         return SERVER_WORKS;
     }
-    if (may_give_up && fs_peer(fs, node)->doubted_until && host_now() >= lost_at)
+    if (may_give_up && fs_peer(fs, node)->suspected_until && host_now() >= lost_at)
         return SERVER_LOST;
-    return SERVER_DOUBTED;
+    return SERVER_SUSPECTED;
 }
 
 static bool reaches_majority(struct fs *fs, uint64_t id)

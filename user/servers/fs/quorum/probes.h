@@ -3,10 +3,11 @@
  * A server *works* on a register if it can confirm its lease, and gets answers from a majority of the register's
  * replicas. So one that is paused, is cut off or has a stalled disk does not. A *probe* asks it whether it works.
  *
- * 1. A server is *doubted* from the start of a wait in which it has not passed a probe, or from that of its silence.
- *    The doubt lasts until it passes one, or nobody here waits for it any more. So it is awaited once, and not for each
+ * 1. A server is *suspected* from the start of a wait in which it has not passed a probe, or from that of its silence.
+ *    The suspicion lasts until it passes one, or nobody here waits for it any more. So it is awaited once, and not for
+ *    each
  * of its files.
- * 2. It may be given up after SILENCE of doubt, and after one more probe.
+ * 2. It may be given up after SILENCE of suspicion, and after one more probe.
  * 3. Only a server that can confirm its own lease gives up another. So an election costs nobody its writes.
  * 4. A probe decides only when to act. Whoever gives up a server fences it (docs/internals/timeouts.md).
  * 5. Release 0.7 takes a probe for a recall of its permits, and passes once it has committed the file. */
@@ -21,8 +22,8 @@
 #define RECALL_PROBE 2u
 
 enum verdict {
-    SERVER_WORKS,   /* or it has served the call */
-    SERVER_DOUBTED, /* or this one does not work itself */
+    SERVER_WORKS,     /* or it has served the call */
+    SERVER_SUSPECTED, /* or this one does not work itself */
     SERVER_LOST
 };
 

@@ -23,15 +23,15 @@ struct kept_queue {
 
 /* ---- the caller ---- */
 
-static err_t ask(struct fs *fs, uint32_t keeper, uint64_t id, uint64_t term, struct queue_places *places)
+static err_t ask(struct fs *fs, uint32_t keeper, uint64_t id, uint64_t front_time, struct queue_places *places)
 {
     struct call call;
     struct event answered = {0};
-    struct buffer *body = buffer_join(SLICE_OF(term), NO_BYTES);
+    struct buffer *body = buffer_join(SLICE_OF(front_time), NO_BYTES);
     rpc_start(fs, &call, &answered, keeper, (struct rpc_header){.op = RPC_QUEUE, .object = id}, body);
     buffer_drop(body);
     const err_t err = rpc_wait_unless_silent(fs, &call);
-    const struct place place = {id, host_now() + FRONT_TERM, call.id, keeper};
+    const struct place place = {id, host_now() + FRONT_TIME, call.id, keeper};
     if (!err) {
         array_add(&places->held, SLICE_OF(place));
         ids_set(&fs->queues->fronts, id, true);
@@ -122,11 +122,11 @@ err_t queues_admit(struct fs *fs, struct queue_places *places, const struct valu
 /* ---- the keeper ---- */
 
 /* For a request that waits, or NULL. Release 0.7 sends no time. */
-static void shorten_term(struct kept_queue *q, const struct envelope *request)
+static void shorten_front_time(struct kept_queue *q, const struct envelope *request)
 {
-    uint64_t term;
-    if (request && slice_get(buffer_slice(request->body), &term, sizeof term))
-        q->front_until = smaller(q->front_until, host_now() + smaller(term, FRONT_TERM));
+    uint64_t front_time;
+    if (request && slice_get(buffer_slice(request->body), &front_time, sizeof front_time))
+        q->front_until = smaller(q->front_until, host_now() + smaller(front_time, FRONT_TIME));
 }
 
 static void advance(struct fs *fs, struct kept_queue *q)
@@ -141,8 +141,8 @@ static void advance(struct fs *fs, struct kept_queue *q)
         if (!node_set_has(&fs->rpc->suspects, request->node)) {
             q->front = request->node;
             q->front_call = request->header.call;
-            q->front_until = host_now() + FRONT_TERM;
-            shorten_term(q, q->older.first ? q->older.first : q->newer.first);
+            q->front_until = host_now() + FRONT_TIME;
+            shorten_front_time(q, q->older.first ? q->older.first : q->newer.first);
         }
         rpc_reply(fs, request, q->front ? E_OK : E_AGAIN, NULL);
     }
@@ -193,7 +193,7 @@ void queues_serve(struct fs *fs, struct envelope *request)
     struct kept_queue *q = find_queue(fs, request->header.object);
     node_set_remove(&fs->rpc->suspects, request->node);
     if (request->header.call) {
-        shorten_term(q, request);
+        shorten_front_time(q, request);
         queue_push(&q->newer, request);
     } else {
         if (slices_equal(buffer_slice(request->body), SLICE_OF(q->front_call)))

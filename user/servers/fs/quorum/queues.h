@@ -2,19 +2,19 @@
  * others' ballots, and among dozens none would finish.
  *
  * 1. The queue is on the first of the register's replicas that does not lag, its *keeper*, and only in memory.
- * 2. One server at a time is at the *front*, until it leaves or for FRONT_TERM. Its tasks share that place. Each
+ * 2. One server at a time is at the *front*, until it leaves or for FRONT_TIME. Its tasks share that place. Each
  * request says how long a change may take by its server's round trips, and waits no longer for one front. So a slow
  * server is passed over while fast ones want the register.
  * 3. A register's last writer need not queue until another server has asked it for its promise (handover.c).
  * 4. An operation takes its places in the order of the registers' ids, so two operations never wait for each other.
- * 5. The keeper turns a request away before the caller would take it for silent. The caller then queues again.
+ * 5. The keeper rejects a request before the caller would take it for silent. The caller then queues again.
  *    A server that has overstayed or failed loses all its places in that way.
  * 6. Safety does not depend on queues. A server that reaches no keeper goes on without a place. */
 #pragma once
 
 #include "quorum/register.h"
 
-#define FRONT_TERM (4 * SECOND) /* longer than a change takes on a loaded cluster */
+#define FRONT_TIME (4 * SECOND) /* longer than a change takes on a loaded cluster */
 
 /* Those of one operation, which keeps them from one attempt to the next. Zeroed, it is in no queue. */
 struct queue_places {

@@ -2,20 +2,20 @@
  *
  * A *lease* is a store's promise that it would answer a read as it did before. Leases from a quorum that agreed are
  * thus as good as a new read, and registers stay linearizable. The *holder* is the server that reads, and the
- * *grantor* is the node of the store (store/grantor.c). A *recall* asks the holder to release a lease. The *term* is
- * the time for which leases are valid. A *token* is a rising number that orders the events of one server.
+ * *grantor* is the node of the store (store/grantor.c). A *recall* asks the holder to release a lease. The *lifetime*
+ * is the time for which leases are valid. A *token* is a rising number that orders the events of one server.
  *
- * 1. A store accepts no value for a leased register until each holder has released it, or that holder's term has
+ * 1. A store accepts no value for a leased register until each holder has released it, or that holder's lifetime has
  *    ended.
- * 2. All leases from one grantor to one holder share a term. Each grant renews the term, even after it has ended.
- *    The holder counts it from its request, and the grantor counts a longer one from its answer.
- * 3. The holder measures the term on the hardware clock too, since the monotonic clock stops in a paused machine.
+ * 2. All leases from one grantor to one holder share a lifetime. Each grant renews the lifetime, even after it has
+ *    ended. The holder counts it from its request, and the grantor counts a longer one from its answer.
+ * 3. The holder measures the lifetime on the hardware clock too, since the monotonic clock stops in a paused machine.
  * 4. The grantor numbers its recalls to a holder, from a random start. Grants and recalls carry that *serial*. A
  *    holder that sees an unexpected serial has missed a recall or a restart, and drops all leases from that grantor.
  * 5. A holder ignores a grant if a recall from that grantor has arrived since it asked.
  * 6. Before a server sends an accept, it gives up its lease on that register, and those that it has asked for. The
  *    grantor need not recall them, unless the server has asked for another lease since it sent the accept.
- * 7. Leases are not stored. A store that may have granted some under another server accepts nothing for one term.
+ * 7. Leases are not stored. A store that may have granted some under another server accepts nothing for one lifetime.
  * 8. A lease holds in one epoch. While the members change, a store counts as swept only once the leases of earlier
  *    epochs have ended. The quorum of every valid lease therefore intersects every quorum that can choose a value. */
 #include "quorum/register.h"
@@ -29,7 +29,7 @@ struct grantor {
     uint64_t serial, volume;
     uint32_t epoch;
     uint64_t dropped, recalled;  /* when all its leases were; when its last recall came */
-    struct lease_moment renewed; /* the start of the term */
+    struct lease_moment renewed; /* the start of the lifetime */
 };
 
 /* The result is valid until the next call. */
@@ -59,7 +59,7 @@ static bool is_of_roster(const struct grantor *grantor, const struct roster *ros
     return grantor->epoch == roster->epoch && grantor->volume == roster->volume;
 }
 
-static bool is_in_term(struct host_clocks start, struct host_clocks now)
+static bool is_in_lifetime(struct host_clocks start, struct host_clocks now)
 {
     if (!now.hardware_s || now.hardware_s - start.hardware_s >= LEASE_HELD_S)
         return false;
@@ -72,7 +72,7 @@ bool leases_cover(struct fs *fs, const struct value *value, struct lease_moment 
         const struct grantor *grantor = grantor_of(fs, value->lease.grantors[i]);
         if (value->lease.taken < grantor->dropped || !is_of_roster(grantor, fs->roster))
             return false;
-        if (!is_in_term(grantor->renewed.clocks, now.clocks))
+        if (!is_in_lifetime(grantor->renewed.clocks, now.clocks))
             return false;
     }
     return value->lease.taken != 0;

@@ -42,7 +42,7 @@ struct proposal {
     const struct value *expected; /* NULL: only make the newest value chosen */
     struct buffer *encoded;       /* the new value */
     struct paxos_change change;
-    struct terms terms;
+    struct conditions conditions;
     struct versioning versioning;
     bool unused_id, has_missed_cut;
     bool was_outbid;          /* in its last phase, among a quorum that answers */
@@ -151,15 +151,15 @@ static void end_phase(struct proposal *p)
     p->phase = PHASE_NONE;
 }
 
-static bool misses_epoch(const struct fs *fs, struct terms terms)
+static bool misses_epoch(const struct fs *fs, struct conditions conditions)
 {
-    return terms.joint_epoch && terms.joint_epoch != fs->roster->epoch;
+    return conditions.joint_epoch && conditions.joint_epoch != fs->roster->epoch;
 }
 
 static bool misses_cut(const struct proposal *p)
 {
     const struct roster *roster = p->fs->roster;
-    if (misses_epoch(p->fs, p->terms))
+    if (misses_epoch(p->fs, p->conditions))
         return true;
     return p->versioning.is_bound && (roster->snapshots.pending || roster_cut(roster) != p->versioning.cut);
 }
@@ -169,13 +169,13 @@ static err_t begin_accept(struct proposal *p, struct paxos_ballot ballot, struct
     if (ballot.epoch != p->fs->roster->epoch)
         return E_AGAIN;
     bool own = p->decision == PAXOS_PROPOSE;
-    if (own && p->terms.lease && !lease_is_confirmed(p->fs, p->terms.lease))
+    if (own && p->conditions.lease && !lease_is_confirmed(p->fs, p->conditions.lease))
         return E_AGAIN;
     ASSERT(!own || !misses_cut(p));
     p->sent += own;
     p->fs->registers->round = larger(p->fs->registers->round, paxos_next(ballot).round);
     leases_give_up(p->fs, p->id);
-    begin_phase(p, PHASE_ACCEPT, own && p->terms.growth ? RPC_ACCEPT_GROWTH : RPC_ACCEPT, ballot, encoded);
+    begin_phase(p, PHASE_ACCEPT, own && p->conditions.growth ? RPC_ACCEPT_GROWTH : RPC_ACCEPT, ballot, encoded);
     return E_OK;
 }
 
@@ -310,7 +310,7 @@ bool register_lacks_quorum(struct fs *fs, uint64_t id)
 
 static err_t check_lease(const struct proposal *p, bool always, uint64_t deadline)
 {
-    uint32_t lease = p->terms.lease;
+    uint32_t lease = p->conditions.lease;
     if (lease && (always || !lease_is_confirmed(p->fs, lease)))
         return lease_confirm(p->fs, lease, deadline);
     return E_OK;
@@ -418,9 +418,9 @@ static void begin_change(struct fs *fs, const struct swap *swap, struct proposal
     p->expected = swap->expected ? swap->expected : &nothing;
     p->unused_id = !swap->expected;
     p->only = swap->only;
-    p->terms = swap->terms;
+    p->conditions = swap->conditions;
     p->change = (struct paxos_change){fs->node, fs_token(fs)};
-    if (p->terms.joint_epoch)
+    if (p->conditions.joint_epoch)
         p->change.writer |= WRITER_OF_JOINT;
     struct paxos_history history = paxos_history_extend(&p->expected->history, p->change);
     if (!p->err)
@@ -448,7 +448,7 @@ static err_t prepare_for_snapshots(struct fs *fs, const struct swap *swap)
 {
     if (swap->expected && swap->expected->snapshot)
         return E_READ_ONLY;
-    if (!fs->roster->snapshots.epochs || (!fs->versioning->sees(swap) && !swap->terms.has_cut))
+    if (!fs->roster->snapshots.epochs || (!fs->versioning->sees(swap) && !swap->conditions.has_cut))
         return E_OK;
     TRY(fs_reserve_ids(fs));
     return fs->versioning->await_cut(fs);
@@ -497,9 +497,9 @@ void register_swap_many(struct fs *fs, struct swap *swaps, size_t count)
     for (size_t i = 0; i < count; i++) {
         batch[i].err = err;
         batch[i].follows = i > 0;
-        if (!err && swaps[i].terms.has_cut && swaps[i].terms.cut != roster_cut(fs->roster))
+        if (!err && swaps[i].conditions.has_cut && swaps[i].conditions.cut != roster_cut(fs->roster))
             batch[i].err = E_CONFLICT;
-        if (!err && misses_epoch(fs, swaps[i].terms))
+        if (!err && misses_epoch(fs, swaps[i].conditions))
             batch[i].err = E_CONFLICT;
         begin_change(fs, &swaps[i], &batch[i]);
     }
@@ -523,15 +523,16 @@ static err_t swap_one(struct fs *fs, struct swap swap, struct value **result)
     return swap.err;
 }
 
-err_t register_swap(struct fs *fs, const struct value *expected, struct slice payload, struct terms terms,
+err_t register_swap(struct fs *fs, const struct value *expected, struct slice payload, struct conditions conditions,
                     struct value **result)
 {
-    return swap_one(fs, (struct swap){.expected = expected, .payload = payload, .terms = terms}, result);
+    return swap_one(fs, (struct swap){.expected = expected, .payload = payload, .conditions = conditions}, result);
 }
 
-err_t register_create(struct fs *fs, uint64_t id, struct slice payload, struct terms terms, struct value **result)
+err_t register_create(struct fs *fs, uint64_t id, struct slice payload, struct conditions conditions,
+                      struct value **result)
 {
-    return swap_one(fs, (struct swap){.id = id, .payload = payload, .terms = terms}, result);
+    return swap_one(fs, (struct swap){.id = id, .payload = payload, .conditions = conditions}, result);
 }
 
 err_t register_create_again(struct fs *fs, struct swap first, err_t (*check)(void *), void *context)
@@ -540,7 +541,7 @@ err_t register_create_again(struct fs *fs, struct swap first, err_t (*check)(voi
     struct value *result = NULL;
     fs->registers->round = larger(fs->registers->round, first.only.round);
     first.only = (struct paxos_ballot){0};
-    first.terms.is_unseen = true; /* the first attempt may have come before a snapshot */
+    first.conditions.is_unseen = true; /* the first attempt may have come before a snapshot */
     begin_change(fs, &first, &p);
     propose(fs, &p, 1, host_now());
     err_t err = take_result(&p, &result);

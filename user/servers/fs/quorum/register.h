@@ -32,7 +32,7 @@ struct value {
     bool is_staged; /* for files/record.c: `payload` is the outcome of a transaction whose commit may be to come */
     bool used;      /* since the eviction hand last passed it */
     bool is_wanted, is_taken; /* see rules 4 and 5 of handover.c */
-    struct value *next_kept;
+    struct hash_link link;    /* in a struct value_table */
     struct value_lease lease;
     uint64_t id;
     struct paxos_ballot ballot;
@@ -46,7 +46,7 @@ struct value {
 };
 
 /* The conditions of a change. */
-struct terms {
+struct conditions {
     bool growth;    /* it fails with E_FULL when only the space reserved for deleting is left */
     uint32_t lease; /* not 0: it fails with E_IO once the lease of this generation has ended */
     bool is_unseen; /* it changes nothing that a snapshot shows */
@@ -55,8 +55,8 @@ struct terms {
     uint32_t joint_epoch; /* not 0: it has other nodes' changes, and fails with E_CONFLICT in any other epoch */
 };
 
-#define HOUSEKEEPING ((struct terms){0})
-#define UNSEEN       ((struct terms){.is_unseen = true})
+#define HOUSEKEEPING ((struct conditions){0})
+#define UNSEEN       ((struct conditions){.is_unseen = true})
 
 /* One change of a batch. */
 struct swap {
@@ -64,7 +64,7 @@ struct swap {
     uint64_t id;
     struct paxos_ballot only; /* not zero: that write is tried once, under this result of register_new_ballot */
     struct slice payload;
-    struct terms terms;
+    struct conditions conditions;
     err_t err;            /* as of register_swap */
     bool is_undecided;    /* E_IO although a quorum has answered: the register no longer tells what happened */
     struct value *result; /* NULL after an error */
@@ -89,8 +89,8 @@ struct versioning_hooks {
 
 /* A hash table of values, with clock eviction. */
 struct value_table {
-    struct value **buckets;
-    size_t bucket_count, count, bytes, hand;
+    struct hash_table values;
+    size_t bytes, hand;
 };
 
 struct registers {
@@ -132,10 +132,11 @@ err_t register_read_many(struct fs *fs, const uint64_t *ids, size_t count, struc
 /* The same through read leases, for registers that rarely change. It may not learn of a new epoch. */
 err_t register_read_leased(struct fs *fs, const uint64_t *ids, size_t count, struct value **values);
 /* E_CONFLICT: the register no longer holds `expected`, and the change will never take effect. `result` may be NULL. */
-err_t register_swap(struct fs *fs, const struct value *expected, struct slice payload, struct terms terms,
+err_t register_swap(struct fs *fs, const struct value *expected, struct slice payload, struct conditions conditions,
                     struct value **result);
 /* The first write to a new id. */
-err_t register_create(struct fs *fs, uint64_t id, struct slice payload, struct terms terms, struct value **result);
+err_t register_create(struct fs *fs, uint64_t id, struct slice payload, struct conditions conditions,
+                      struct value **result);
 
 struct paxos_ballot register_new_ballot(struct fs *fs);
 /* Repeats a first write that was tried under `first.only`. E_CONFLICT: the register was written. An empty register may

@@ -72,7 +72,7 @@ static void round_task(struct fs *fs, void *unused)
     struct queue round = take_round(fs, &items, &nodes);
     if (!fs->relay->to_merge.first)
         fs->relay->next_round_at = host_now() + ROUND_INTERVAL;
-    fs->relay->is_gathering = false;
+    fs->relay->is_round_open = false;
     start_round(fs);
     struct broadcast b = broadcast_begin(fs, header_of(round.first), array_slice(&items), nodes);
     broadcast_through_forwarders(&b);
@@ -90,9 +90,9 @@ static void round_task(struct fs *fs, void *unused)
 
 static void start_round(struct fs *fs)
 {
-    if (!fs->relay->to_merge.first || fs->relay->is_gathering || fs->relay->rounds == TASKS_MAX)
+    if (!fs->relay->to_merge.first || fs->relay->is_round_open || fs->relay->rounds == TASKS_MAX)
         return;
-    fs->relay->is_gathering = true;
+    fs->relay->is_round_open = true;
     fs->relay->rounds++;
     host_spawn(fs, round_task, NULL);
 }

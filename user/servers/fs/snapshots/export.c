@@ -16,7 +16,7 @@ static void encode_marks(const struct inode *inode, struct array *to)
     array_add(to, SLICE_OF(marks));
     array_add(to, inode->xattrs);
     EACH (const struct range_lock, lock, inode->locks) {
-        if (lock_is_parked(lock) && to->bytes + sizeof *lock <= TRANSFER_MARKS_MAX)
+        if (lock_is_retained(lock) && to->bytes + sizeof *lock <= TRANSFER_MARKS_MAX)
             array_add(to, SLICE_OF(*lock));
     }
 }

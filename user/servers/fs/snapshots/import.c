@@ -111,7 +111,7 @@ static err_t write_batch(struct view *view, const struct creation *c)
         writes[count++] = (struct record_write){c->registers[i], inode_encode(&inode)};
     }
     const err_t err = records_swap(view->fs, (struct slice){writes, count * sizeof *writes},
-                                   (struct terms){.growth = true, .lease = view->lease});
+                                   (struct conditions){.growth = true, .lease = view->lease});
     view->committed = err != E_CONFLICT;
     while (count)
         buffer_drop(writes[--count].payload);

@@ -2,7 +2,7 @@
  * series makes an older one expire. The rules need no state beyond the list, and hold for each kind by itself.
  *
  * 1. A snapshot is *regular* if an older one has the hour or day just before its own.
- * 2. The oldest expires once as many regular ones follow it as the schedule keeps. Irregular ones thus leave in turn.
+ * 2. The oldest expires once as many regular ones follow it as the schedule keeps. Irregular ones thus expire in order.
  * 3. At most SPARE_MAX more than that are kept, and none while the list is full. If the dates ascend, the cluster may
  *    just have been off, and the oldest expires. Otherwise the first irregular one after it does, unless that is the
  *    newest, which would be taken again. */

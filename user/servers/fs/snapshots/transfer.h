@@ -8,7 +8,7 @@
 
 _Static_assert(TRANSFER_ROOT == ROOT_INODE && TRANSFER_DATA_MAX == WHOLE_BYTES_MAX, "abi/transfer.h");
 
-/* The marks of an entry, unless it has none. The extended attributes follow, and then parked locks. A part that the
+/* The marks of an entry, unless it has none. The extended attributes follow, and then retained locks. A part that the
  * inode lacks is all zeros. */
 struct PACKED marks {
     uint8_t has_tenure, has_lock_count;

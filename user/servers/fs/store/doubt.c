@@ -1,5 +1,5 @@
 /* The ranges of ids in which the store may have forgotten something. It does not vote on a register in such a range
- * until heal/recall.c has fetched the range from the other replicas. */
+ * until heal/refetch.c has fetched the range from the other replicas. */
 #include "store/store.h"
 
 static bool overlap(struct doubt a, struct doubt b)

@@ -30,7 +30,7 @@ struct drive {
         struct scratch_transfer *first;
         struct array returned; /* slots */
         bool returns_all;
-        uint32_t turn; /* of the first drive: selects the one for a new block */
+        uint32_t next_drive; /* of the first drive: selects the one for a new block */
     } scratch;
 
     struct {
@@ -39,8 +39,8 @@ struct drive {
         bool may_be_scrubbing; /* also after a restart, until the store's notes are read */
         uint64_t audit_at, audited_at;
         uint32_t swept_epoch;
-        uint32_t fenced_doubts; /* the store's `doubts_raised` when recall last began an epoch */
-        bool recall_stuck, is_leading;
+        uint32_t fenced_doubts; /* the store's `doubts_raised` when a refetch last began an epoch */
+        bool refetch_stuck, is_leading;
         struct crew *crew;            /* see heal/visit.c */
         bool unreadable;              /* some register has no quorum of readable copies */
         struct fs_store_row progress; /* the first drive's also counts what the server does for no store */

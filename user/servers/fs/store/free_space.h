@@ -18,7 +18,7 @@ enum consumer {
     FOR_ACCOUNT,
     FOR_NEW_REPAIR,
     FOR_RUNNING_REPAIR,
-    FOR_MAPPED_OVERWRITE, /* by an account; see files/accounts/promises.c */
+    FOR_MAPPED_OVERWRITE, /* by an account; see files/accounts/reservations.c */
     FOR_ADMIN
 };
 

@@ -26,7 +26,7 @@ struct holder {
     struct id_set leased;
 };
 
-/* One that was sent during the holder's term, and has no answer yet. */
+/* One that was sent during the holder's lifetime, and has no answer yet. */
 struct recall {
     uint32_t node;
     uint64_t id, serial, until;

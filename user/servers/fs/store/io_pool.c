@@ -1,11 +1,11 @@
 /* This file keeps several transfers of a store in flight, and joins those of adjacent blocks.
  *
  * A *worker* is a task that does one transfer at a time for the store's own task. A *piece* is one read or write that
- * the store has asked for. A worker first *gathers* adjacent pieces, and then transfers them together. After a read,
+ * the store has asked for. A worker first *coalesces* adjacent pieces, and then transfers them together. After a read,
  * it keeps the pieces until the store takes or drops them.
  *
- * 1. At most one worker gathers reads, and at most one gathers writes. A worker starts when it can gather no more. If
- *    its result is needed before that, the store's own task does the transfer.
+ * 1. At most one worker coalesces reads, and at most one coalesces writes. A worker starts when it can coalesce no
+ *    more. If its result is needed before that, the store's own task does the transfer.
  * 2. Every transfer first waits for the workers that have one of its blocks, except that a read-ahead of such a block
  *    is skipped. A flush waits for all writes.
  * 3. A worker tries once. After a failed read, medium.c reads the blocks itself. A failed write fails the store before
@@ -18,7 +18,7 @@
 #define WORKERS_MAX      31u        /* with the store's own transfer, as many as a driver takes */
 #define BYTES_PER_WORKER (8u << 20) /* of the drive's memory */
 #define BYTES_PER_PIECE  (16u << 20)
-#define PIECES_MIN       2u /* that a worker can gather */
+#define PIECES_MIN       2u /* that a worker can coalesce */
 #define PIECES_MAX       (DISK_TRANSFER_BYTES / CHUNK_BYTES)
 #define FULL_WORKERS     4u
 #define AVOIDING_TIME    (600 * SECOND)
@@ -38,8 +38,8 @@ struct io_worker {
 
 struct io_pool {
     struct io_worker at[WORKERS_MAX];
-    struct io_worker *gathering[2]; /* by `writes`; may be NULL */
-    uint32_t pieces[2];             /* the same; of the workers that are not free */
+    struct io_worker *coalescing[2]; /* by `writes`; may be NULL */
+    uint32_t pieces[2];              /* the same; of the workers that are not free */
     uint32_t count;
     bool has_failed;
     bool lacked_room; /* for a part of the chunk that is being read ahead */
@@ -95,12 +95,12 @@ static void worker_task(struct fs *fs, void *argument)
     }
 }
 
-static void start_gathered(struct io_pool *pool, bool writes)
+static void start_coalesced(struct io_pool *pool, bool writes)
 {
-    struct io_worker *worker = pool->gathering[writes];
+    struct io_worker *worker = pool->coalescing[writes];
     if (!worker)
         return;
-    pool->gathering[writes] = NULL;
+    pool->coalescing[writes] = NULL;
     ASSERT(worker->state == WORKER_GATHERING && worker->writes == writes);
     worker->state = WORKER_STARTED;
     host_wake(&worker->work);
@@ -124,11 +124,11 @@ static struct io_worker *find_free(struct store *s, bool writes)
 /* The worker for a piece that begins at this block; or NULL. */
 static struct io_worker *worker_for(struct store *s, uint64_t block, bool writes)
 {
-    struct io_worker *worker = s->io_pool->gathering[writes];
+    struct io_worker *worker = s->io_pool->coalescing[writes];
     if (worker && worker->end == block)
         return worker;
-    start_gathered(s->io_pool, writes);
-    worker = s->io_pool->gathering[writes] = find_free(s, writes);
+    start_coalesced(s->io_pool, writes);
+    worker = s->io_pool->coalescing[writes] = find_free(s, writes);
     if (worker)
         *worker = (struct io_worker){WORKER_GATHERING, writes, block, block, .work = worker->work, .drive = s->drive};
     return worker;
@@ -144,7 +144,7 @@ static void add_piece(struct store *s, struct io_worker *worker, struct buffer *
     s->io_pool->pieces[worker->writes]++;
     ASSERT(s->io_pool->pieces[worker->writes] <= FULL_WORKERS * PIECES_MAX);
     if (worker->count >= pieces_max(s))
-        start_gathered(s->io_pool, worker->writes);
+        start_coalesced(s->io_pool, worker->writes);
 }
 
 static bool overlaps(const struct io_worker *worker, uint64_t block, uint64_t count)
@@ -158,7 +158,7 @@ static void await(struct store *s, struct io_worker *worker)
         return;
     s->drive->replica.transfer_began = host_now();
     if (worker->state == WORKER_GATHERING) {
-        s->io_pool->gathering[worker->writes] = NULL;
+        s->io_pool->coalescing[worker->writes] = NULL;
         transfer(s->drive, s->io_pool, worker);
     }
     while (worker->state == WORKER_STARTED)
@@ -211,8 +211,8 @@ static void finish(struct store *s, bool writes)
 {
     if (!s->io_pool)
         return;
-    if (s->io_pool->gathering[writes])
-        await(s, s->io_pool->gathering[writes]);
+    if (s->io_pool->coalescing[writes])
+        await(s, s->io_pool->coalescing[writes]);
     for (struct io_worker *worker = s->io_pool->at; s->io_pool->pieces[writes]; worker++) {
         ASSERT(worker < s->io_pool->at + s->io_pool->count);
         if (worker->writes == writes) {
@@ -281,7 +281,7 @@ void io_pool_start_read(struct store *s, uint64_t block, uint64_t count)
     if (!are_usable(s))
         return;
     io_pool_read(s, block, count);
-    start_gathered(s->io_pool, false);
+    start_coalesced(s->io_pool, false);
 }
 
 static bool is_read(const struct store *s, const struct envelope *request)
@@ -297,11 +297,11 @@ void io_pool_read_ahead(struct store *s, struct envelope *first)
     for (uint32_t i = 0; request && i < FULL_WORKERS * PIECES_MAX; i++, request = request->next) {
         if (!is_read(s, request) || request->is_read_ahead)
             continue;
-        if (s->failed || (!s->io_pool->gathering[false] && !find_free(s, false)))
+        if (s->failed || (!s->io_pool->coalescing[false] && !find_free(s, false)))
             break;
         s->io_pool->lacked_room = false;
         s->format->read_ahead(s, request->header.object);
         request->is_read_ahead = !s->io_pool->lacked_room;
     }
-    start_gathered(s->io_pool, false);
+    start_coalesced(s->io_pool, false);
 }

@@ -1,10 +1,10 @@
 /* This file reads, writes and flushes the disk of a store, and tells a bad sector from a failed disk.
  *
- * A *transfer* is one read or one write of at most TRANSFER_BLOCKS. A *probe* reads a random block to see whether
+ * A *transfer* is one read or one write of at most TRANSFER_BLOCKS. A *test read* fetches a random block to see whether
  * the disk works. A bad sector gives E_CORRUPT, and the store goes on. A failed disk gives E_IO and sets `failed`.
  *
- * 1. A transfer that the disk fails is repeated, with a probe after each attempt. The error counts as a bad sector
- *    only if it recurs after BAD_SECTOR_AT probes have succeeded.
+ * 1. A transfer that the disk fails is repeated, with a test read after each attempt. The error counts as a bad sector
+ *    only if it recurs after BAD_SECTOR_AT test reads have succeeded.
  * 2. The store fails if the attempts run out before that, or if the driver has ended or does not answer.
  * 3. A flush is never repeated. If it fails, the store fails.
  * 4. A transfer or a discard first waits for the background transfers of its blocks (io_pool.c), and a flush waits for
@@ -16,7 +16,7 @@
 #define ATTEMPTS      8u
 #define BAD_SECTOR_AT 5u /* failures, each after a transfer elsewhere that succeeded */
 #define RETRY_DELAY   (2 * MILLISECOND)
-#define IDLE_TIME     (60 * SECOND) /* without a transfer, after which the disk is probed */
+#define IDLE_TIME     (60 * SECOND) /* without a transfer, after which the disk gets a test read */
 
 /* Reads into `to`, or writes from `from`. If both are NULL, it flushes. */
 static err_t use_disk(struct store *s, uint64_t offset, void *to, const void *from, size_t bytes)
@@ -36,11 +36,11 @@ static err_t use_disk(struct store *s, uint64_t offset, void *to, const void *fr
 
 static bool disk_works(struct store *s, uint64_t suspect)
 {
-    uint8_t *probe = host_resize(NULL, BLOCK_BYTES);
+    uint8_t *sample = host_resize(NULL, BLOCK_BYTES);
     uint64_t blocks = s->bytes / BLOCK_BYTES;
     err_t err =
-        use_disk(s, (suspect + 1 + host_random() % (blocks - 1)) % blocks * BLOCK_BYTES, probe, NULL, BLOCK_BYTES);
-    release(probe);
+        use_disk(s, (suspect + 1 + host_random() % (blocks - 1)) % blocks * BLOCK_BYTES, sample, NULL, BLOCK_BYTES);
+    release(sample);
     return err == E_OK;
 }
 
@@ -102,13 +102,13 @@ err_t medium_discard(struct store *s, uint64_t block, uint64_t blocks)
     return err;
 }
 
-uint64_t medium_probe_due_at(const struct store *s)
+uint64_t medium_test_read_due_at(const struct store *s)
 {
     return s->format && !s->in_memory ? s->last_transfer + IDLE_TIME : DEADLINE_NEVER;
 }
 
 /* A random block is unlikely to be in the disk's cache. It may be unused, so a bad sector is left to the scrub. */
-void medium_probe(struct store *s)
+void medium_test_read(struct store *s)
 {
     uint8_t *block = allocate(BLOCK_BYTES);
     (void)medium_read(s, host_random() % (s->bytes / BLOCK_BYTES), block, 1);

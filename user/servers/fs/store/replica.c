@@ -1,11 +1,11 @@
 /* Serves requests in batches, with one commit for each batch.
  *
  * 1. A reply waits until what it reports is durable. Only removals are committed later: if one is lost, garbage stays.
- *    Copies for a repair are too, and their reply promises nothing.
+ *    Copies for a repair are too, and their reply guarantees nothing.
  * 2. The store serves only the epoch that it has saved. Saving it closes the earlier ones, also after a crash.
  * 3. A store that the roster has left out keeps its data. It is erased only if it cannot rejoin otherwise, and only
  *    after every member has verified all of its objects on all their replicas.
- * 4. Requests in the background have their own queue. A busy store gives them a fifth of its turns.
+ * 4. Requests in the background have their own queue. A busy store takes one request in five from it.
  * 5. A change of a leased register is deferred (quorum/read_leases.c). Other requests pass it, except
  *    the later changes of its step, which are to share its flush. */
 #include "store/replica.h"
@@ -18,7 +18,7 @@
 #define BATCH_REQUESTS   64u
 #define LINGER_TIME      (SECOND / 10)                /* for which a batch waits for a request that was announced */
 #define BACKGROUND_MAX   32u                          /* requests that wait */
-#define FOREGROUND_TURNS 4u                           /* for each of the background */
+#define FOREGROUND_RATIO 4u                           /* for each of the background */
 #define STEP_CALLS       (2ull * PAXOS_ACCEPTORS_MAX) /* between those of two adjacent changes, at most */
 #define REMOUNT_DELAY    SECOND
 #define REMOVAL_DELAY    (SECOND / 2)
@@ -348,7 +348,7 @@ static void replica_task(struct fs *fs, void *argument)
     for (uint64_t commit_at = 0;;) {
         uint32_t doubts_raised = s->doubts_raised;
         const uint64_t wake_at =
-            smaller(smaller(commit_at, discards_due_at(s)), smaller(ledger_due_at(s), medium_probe_due_at(s)));
+            smaller(smaller(commit_at, discards_due_at(s)), smaller(ledger_due_at(s), medium_test_read_due_at(s)));
         while (!drive->replica.inbox.first && !drive->replica.background.first && !scratch_is_due(drive) &&
                host_now() < smaller(wake_at, deferred_due_at(drive)))
             host_wait(&drive->replica.arrived, smaller(wake_at, deferred_due_at(drive)));
@@ -360,9 +360,9 @@ static void replica_task(struct fs *fs, void *argument)
         if (scratch_is_due(drive))
             scratch_serve(s);
         resume_deferred(drive);
-        const uint32_t turns = 1 + serve_batch(s, &drive->replica.inbox, BATCH_REQUESTS) / FOREGROUND_TURNS;
+        const uint32_t allowed = 1 + serve_batch(s, &drive->replica.inbox, BATCH_REQUESTS) / FOREGROUND_RATIO;
         if (drive->replica.background.first) {
-            const uint32_t served = serve_batch(s, &drive->replica.background, turns);
+            const uint32_t served = serve_batch(s, &drive->replica.background, allowed);
             ASSERT(served <= drive->replica.background_count);
             drive->replica.background_count -= served;
         }
@@ -371,8 +371,8 @@ static void replica_task(struct fs *fs, void *argument)
         if (!s->failed)
             ledger_count_some(s);
         discards_serve(s);
-        if (!s->failed && host_now() >= medium_probe_due_at(s))
-            medium_probe(s);
+        if (!s->failed && host_now() >= medium_test_read_due_at(s))
+            medium_test_read(s);
         if (s->failed) {
             grantor_recall_all(drive->fs); /* the disk may turn up on another node */
             store_close(s);

@@ -50,7 +50,7 @@ static void add_activity(const struct store *s, struct report *report)
         report->swept_epoch = drive->sweep.swept_epoch;
     if (doubt_overlaps(s, (struct doubt){TABLE_REGISTERS, 0, UINT64_MAX}))
         report->flags |= REPORT_IN_DOUBT;
-    if (drive->sweep.unreadable || (s->state.doubt_count && drive->sweep.recall_stuck))
+    if (drive->sweep.unreadable || (s->state.doubt_count && drive->sweep.refetch_stuck))
         report->flags |= REPORT_STUCK;
     if (s->fs->upkeep->is_releasing(s->fs))
         report->flags |= REPORT_RELEASING;

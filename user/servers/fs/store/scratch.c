@@ -114,7 +114,7 @@ static err_t write_slot(struct store *s, struct scratch_transfer *t)
         return E_IO;
     if (is_new &&
         (s->v2->released_blocks > s->v2->blocks / RELEASED_SHARE || !changes_have_room(s->v2, TRANSFER_BLOCKS)))
-        checkpoint(s); /* released and promised blocks count as free, but cannot be lent yet */
+        checkpoint(s); /* released and budgeted blocks count as free, but cannot be lent yet */
     if (is_new) {
         if (!free_slots(s))
             return E_FULL;
@@ -221,10 +221,10 @@ err_t scratch_await_disks(struct fs *fs)
     return fs->drives->replica.store && fs->drives->replica.store->in_memory ? E_NO_DEVICE : E_OK;
 }
 
-/* The disks take turns. */
+/* The disks are used in rotation. */
 static err_t write_anywhere(struct fs *fs, struct scratch_place *place, const void *from)
 {
-    const uint32_t first = fs->drives->scratch.turn++;
+    const uint32_t first = fs->drives->scratch.next_drive++;
     err_t result = E_FULL;
     place->store = 0;
     for (uint32_t i = 0; i < fs->drive_count && result; i++) {

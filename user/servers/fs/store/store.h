@@ -156,8 +156,8 @@ err_t medium_read(struct store *s, uint64_t block, void *to, size_t blocks);
 err_t medium_write(struct store *s, uint64_t block, struct slice bytes);
 err_t medium_flush(struct store *s);
 err_t medium_discard(struct store *s, uint64_t block, uint64_t blocks); /* tries once; a refusal sets no `failed` */
-void medium_probe(struct store *s);                  /* only a transfer shows that an idle disk has failed */
-uint64_t medium_probe_due_at(const struct store *s); /* does not block */
+void medium_test_read(struct store *s);                  /* only a transfer shows that an idle disk has failed */
+uint64_t medium_test_read_due_at(const struct store *s); /* does not block */
 
 /* io_pool.c; all but the last block. */
 /* Takes these blocks out of the I/O workers. True if one had read exactly those; `to`, unless NULL, then has them. */

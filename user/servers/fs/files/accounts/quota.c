@@ -2,7 +2,7 @@
  * No commit fails for a quota.
  *
  * 1. A server reads a payer's usage from the stores, and adds its own uncommitted data and what fallocate has
- *    promised. It then admits its share of what is left, for a few seconds, without asking again.
+ *    reserved. It then admits its share of what is left, for a few seconds, without asking again.
  * 2. It refuses only after a new reading, so what was removed on any node is free at once (removals.h).
  * 3. While the stores cannot tell, it goes on from the payer's tally (tally.c). Without a reading of its own it first
  *    waits for one, up to FIRST_PATIENCE for all payers together.
@@ -11,8 +11,8 @@
  *
  * Servers do not see each other's shares and uncommitted writes, so together they can exceed a limit by those. */
 #include "files/accounts/quota.h"
-#include "files/accounts/promises.h"
 #include "files/accounts/removals.h"
+#include "files/accounts/reservations.h"
 #include "files/accounts/reserve.h"
 #include "files/accounts/space_share.h"
 #include "files/accounts/tally.h"
@@ -107,7 +107,7 @@ static bool pays_for(uint32_t user, const struct file *file)
 static uint64_t uncounted_bytes(const struct file *file)
 {
     const uint64_t counted = inode_attributes(&file->inode).allocated_bytes + file->swapping_bytes;
-    return larger(file_allocated_bytes(file) + promise_left(file), counted) - counted;
+    return larger(file_allocated_bytes(file) + reservation_left(file), counted) - counted;
 }
 
 err_t quota_read_usage(struct fs *fs, uint32_t user, uint64_t patience, uint64_t used[QUOTA_RESOURCES])
@@ -239,24 +239,24 @@ err_t quota_admit_bytes(const struct file *file, uint64_t bytes)
     return admit_growth(file, payers_of_file(file), bytes);
 }
 
-/* A promise holds even if a store has only its reserve left by now. */
-static bool is_promised(const struct file *file, uint64_t offset, size_t bytes)
+/* A reservation holds even if a store has only its reserve left by now. */
+static bool is_reserved(const struct file *file, uint64_t offset, size_t bytes)
 {
-    const uint64_t growth = promise_left(file) ? file_growth(file, offset, bytes) : 0;
-    return growth && growth <= promise_left(file);
+    const uint64_t growth = reservation_left(file) ? file_growth(file, offset, bytes) : 0;
+    return growth && growth <= reservation_left(file);
 }
 
 err_t quota_admit_write(const struct file *file, uint64_t offset, size_t bytes)
 {
     ASSERT(file->mutex.held);
-    if (is_promised(file, offset, bytes))
+    if (is_reserved(file, offset, bytes))
         return E_OK;
     TRY(reserve_check(file->fs));
     const struct payers p = payers_of_file(file);
     if (!p.owner && !p.group && !file->fs->accounts->is_crowded)
         return E_OK;
-    const uint64_t growth = file_growth(file, offset, bytes), promised = promise_left(file);
-    if (growth > promised)
-        return admit_growth(file, p, growth - promised);
+    const uint64_t growth = file_growth(file, offset, bytes), reserved = reservation_left(file);
+    if (growth > reserved)
+        return admit_growth(file, p, growth - reserved);
     return E_OK;
 }

@@ -1,7 +1,7 @@
 /* Applies the rule of <base/shares.h> to the space of /data. Its reserve is that of reserve.c.
  *
  * 1. The rule refuses nobody while a quarter of /data is free. A store that has less is *crowded*, and warns each
- * server that writes to it. Until then shares cost no message, and make no store count its inodes.
+ *    server that writes to it. Until then shares cost no message, and make no store count its inodes.
  * 2. A server that was warned reads the free space and the payer's usage. It then admits a part of what the rule
  *    leaves, for a minute, without asking again. It refuses only after a new reading.
  * 3. While the stores cannot tell the usage, it goes on from the last reading, or from zero.
@@ -9,9 +9,9 @@
  * 5. A /data from before LEVEL_SHARES has no shares until an admin enables them, so that an upgrade takes no space from
  *    an account. */
 #include "files/accounts/space_share.h"
-#include "files/accounts/promises.h"
 #include "files/accounts/quota.h"
 #include "files/accounts/removals.h"
+#include "files/accounts/reservations.h"
 
 #include <base/shares.h>
 
@@ -90,7 +90,7 @@ static err_t renew_part(struct fs *fs, struct sharer *s, uint64_t bytes)
 {
     ASSERT(s->mutex.held);
     read_held(fs, s);
-    const struct free_space space = promises_read_space(fs);
+    const struct free_space space = reservations_read_space(fs);
     const uint64_t left = space.total_bytes ? share_left(s->user, use_of(space, s->held)) : bytes;
     if (space.total_bytes && !free_space_is_below(space, ROOMY_PERCENT))
         fs->accounts->is_crowded = false;

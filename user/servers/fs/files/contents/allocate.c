@@ -6,8 +6,8 @@
  * - The check that precedes the steps reserves both for all of them. If another node takes the space all the same, the
  *   file gets its old size back, unless somebody else has changed or mapped it. */
 #include "files/contents/allocate.h"
-#include "files/accounts/promises.h"
 #include "files/accounts/quota.h"
+#include "files/accounts/reservations.h"
 #include "quorum/garbage.h"
 
 #define STEP_BLOCKS (VFS_ALLOCATE_STEP / CHUNK_BYTES)
@@ -56,10 +56,10 @@ static err_t begin(const struct opener *o, const struct vfs_allocation *range)
     struct measurement need = {range, 0};
     TRY(file_refresh(file));
     TRY(file_retry(file, measure, &need));
-    if (range->offset >= file->promise.end)
-        need.bytes += promise_left(file);
-    TRY(promise_make(file, o->id, need.bytes, o->is_limited));
-    file->promise.end = larger(file->promise.end, range->end);
+    if (range->offset >= file->reservation.end)
+        need.bytes += reservation_left(file);
+    TRY(reservation_make(file, o->id, need.bytes, o->is_limited));
+    file->reservation.end = larger(file->reservation.end, range->end);
     file->allocation =
         (struct allocation){o->id, range->offset, range->end, file->inode.fields.bytes, file->inode.fields.modified_ns};
     return E_OK;
@@ -79,8 +79,8 @@ static void end_filling(const struct opener *o, const struct step *s, err_t err,
 {
     struct file *file = o->file;
     struct allocation *a = &file->allocation;
-    if (!promise_left(file) || (err && file->promise.opener == o->id))
-        promise_end(file);
+    if (!reservation_left(file) || (err && file->reservation.opener == o->id))
+        reservation_end(file);
     if (a->opener != o->id || a->next != s->range->offset || a->end != s->range->end)
         return;
     if (!err && a->modified_ns == s->modified_ns) {

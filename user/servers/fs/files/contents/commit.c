@@ -8,12 +8,12 @@
  * 2. After a conflict, the commit is built again on the newer inode. An append gets its offset anew in each attempt,
  *    so it overwrites no other node's append. If a program has been told that offset, the commit fails at any other.
  * 3. A commit fails if the term of its permits has ended, if locks were lost that it may rely on, or if the inode has
- * seen a newer token of the same lock. The inode remembers the tokens of the last FENCES_MAX locks.
+ *    seen a newer token of the same lock. The inode remembers the tokens of the last FENCES_MAX locks.
  * 4. Stores and writes never share a commit.
  * 5. A server that finds others committing the file offers its writes for a joint commit (files/joint/joint.h). If it
  *    cannot, it queues (quorum/queues.h). */
 #include "files/contents/commit.h"
-#include "files/accounts/promises.h"
+#include "files/accounts/reservations.h"
 #include "files/joint/joint.h"
 #include "quorum/garbage.h"
 #include "quorum/handover.h"
@@ -39,9 +39,9 @@ err_t fences_add(struct slice earlier, struct fence fence, struct array *fences)
     return E_OK;
 }
 
-static bool has_promised_offset(const struct file *file)
+static bool has_reported_offset(const struct file *file)
 {
-    return file->appended.bytes && file->outcome->promised_at != OFFSET_UNKNOWN;
+    return file->appended.bytes && file->outcome->reported_offset != OFFSET_UNKNOWN;
 }
 
 /* The checks hold at the moment of the swap, because it compares the whole inode. */
@@ -50,16 +50,16 @@ static err_t check_fences(const struct file *file, const struct commit *commit, 
     if (locks_lost(file) > commit->origin.foreign_losses)
         return E_STALE_FENCE;
     TRY(fences_add(file->inode.fences, commit->origin.fence, fences));
-    if (has_promised_offset(file) && file->outcome->promised_at != file->inode.fields.bytes)
+    if (has_reported_offset(file) && file->outcome->reported_offset != file->inode.fields.bytes)
         return E_IO;
     return term_has_ended(&file->inode, commit->origin.term) ? TERM_ENDED : E_OK;
 }
 
-static err_t swap_contents(struct file *file, const struct inode *next, struct terms terms)
+static err_t swap_contents(struct file *file, const struct inode *next, struct conditions conditions)
 {
     const uint64_t before = inode_attributes(&file->inode).allocated_bytes;
     file->swapping_bytes = larger(inode_attributes(next).allocated_bytes, before) - before;
-    const err_t err = file_swap(file, next, terms);
+    const err_t err = file_swap(file, next, conditions);
     file->swapping_bytes = 0;
     if (!err)
         blocks_committed(file);
@@ -96,8 +96,9 @@ err_t commit_try(struct file *file, void *context)
         err = manifest_build(file, &change, &scratch);
     bool grows = next.data.bytes > file->inode.fields.bytes || next.patches.bytes > file->inode.patches.bytes;
     if (!err) {
-        const struct terms terms = {.growth = grows, .lease = commit->lease, .joint_epoch = commit->joint_epoch};
-        outcome = swap_contents(file, &next, terms);
+        const struct conditions conditions = {
+            .growth = grows, .lease = commit->lease, .joint_epoch = commit->joint_epoch};
+        outcome = swap_contents(file, &next, conditions);
         err = outcome;
     }
     if (!err && file->appended.bytes)
@@ -121,7 +122,7 @@ err_t file_commit_jointly(struct file *file, uint32_t epoch, bool *maybe_applied
 static bool may_offer(const struct file *file, const struct commit *commit)
 {
     const struct writer writer = commit->origin.writer;
-    if (has_promised_offset(file))
+    if (has_reported_offset(file))
         return false;
     return !commit->change && !writer.task && !writer.journal && !writer.undone_token && !file->mapping;
 }
@@ -247,7 +248,7 @@ static err_t resize(struct file *file, struct commit commit)
     TRY(fs_reserve_ids(file->fs));
     TRY(file_commit(file));
     if (commit.bytes <= file->inode.fields.bytes)
-        promise_end(file);
+        reservation_end(file);
     return end_resizing(file, &commit, file_retry(file, commit_try, &commit));
 }
 

@@ -14,7 +14,7 @@ struct commit {
     struct claim_attempts claims;
     const struct attribute_change *change; /* may be NULL */
     bool changed, maybe_applied;
-    uint32_t joint_epoch; /* as in struct terms */
+    uint32_t joint_epoch; /* as in struct conditions */
     bool was_stale;       /* an attempt began on an old inode */
     bool is_alone;        /* no combiner takes its writes */
 };

@@ -58,7 +58,7 @@ bool versions_are_kept(const struct roster *roster, const struct value *value)
 bool versions_sees(const struct swap *swap)
 {
     const struct value *old = swap->expected;
-    return old && !swap->terms.is_unseen && record_type(old) <= RECORD_SHARD &&
+    return old && !swap->conditions.is_unseen && record_type(old) <= RECORD_SHARD &&
            !slices_equal(old->payload, swap->payload);
 }
 
@@ -69,7 +69,7 @@ static struct buffer *make_chunk(const struct swap *swap, struct version version
     struct inode inode;
     const bool has_chunks = inode_decode(&old, &inode) == E_OK && inode.roots.bytes;
     const bool has_names = record_type(&old) == FILE_DIRECTORY || record_type(&old) == RECORD_SHARD;
-    const struct chunk_header header = {.level = has_names && !swap->terms.growth ? RESERVE_LEVEL : VERSION_LEVEL,
+    const struct chunk_header header = {.level = has_names && !swap->conditions.growth ? RESERVE_LEVEL : VERSION_LEVEL,
                                         .generation = (uint32_t)old.payload.bytes | (has_chunks ? HAS_CHUNKS : 0),
                                         .id = version.chunk,
                                         .inode = old.id,
@@ -81,8 +81,8 @@ struct versioning versions_plan(struct fs *fs, const struct swap *swap)
 {
     static const struct value nothing;
     const struct value *old = swap->expected ? swap->expected : &nothing;
-    const bool is_seen = versions_sees(swap), is_first = !swap->expected && !swap->terms.is_unseen;
-    struct versioning plan = {.is_bound = is_seen || swap->terms.has_cut, .cut = roster_cut(fs->roster)};
+    const bool is_seen = versions_sees(swap), is_first = !swap->expected && !swap->conditions.is_unseen;
+    struct versioning plan = {.is_bound = is_seen || swap->conditions.has_cut, .cut = roster_cut(fs->roster)};
     struct prefix prefix = {{RECORD_VERSION, RECORD_VERSIONED}, old->stamp, 0};
     if (!plan.cut)
         return plan;

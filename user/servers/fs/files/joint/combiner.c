@@ -197,7 +197,7 @@ static void commit_ready(struct fs *fs, struct combiner *c)
         (void)update_inode(fs, c);
     while (offers) {
         struct offer *offer = take_offer(&offers);
-        end_offer(fs, c, offer, offer->is_turned_away && verdict != E_NOT_SUPPORTED ? E_CONFLICT : verdict);
+        end_offer(fs, c, offer, offer->is_rejected && verdict != E_NOT_SUPPORTED ? E_CONFLICT : verdict);
     }
     reaper_throttle(fs);
 }

@@ -90,9 +90,9 @@ struct offer {
     uint64_t heard_at;
     struct envelope *request; /* that awaits the verdict; NULL while parts are missing */
     uint64_t appended_at;     /* the file's size before its pieces */
-    bool is_turned_away;      /* it is left out of this commit */
+    bool is_rejected;         /* it is left out of this commit */
 };
 
 /* Blocks. Commits the offers, which are complete and have `inode` as their base, and replaces `inode` with the result.
- * Turns away those that another offer has fenced. The errors are those of a verdict. */
+ * Rejects those that another offer has fenced. The errors are those of a verdict. */
 err_t merge_and_commit(struct fs *fs, struct inode *inode, struct offer *offers, uint32_t epoch);

@@ -114,9 +114,9 @@ static err_t merge_offers(struct merge *m, struct offer *offers)
     for (struct offer *offer = offers; offer; offer = offer->next) {
         ASSERT(offer->head.base_version == m->file.inode.value->history.version);
         ASSERT(offer->encoded.bytes == offer->bytes);
-        offer->is_turned_away = !admit(m, offer);
+        offer->is_rejected = !admit(m, offer);
         offer->appended_at = file_size(&m->file, &m->file.inode);
-        if (offer->is_turned_away)
+        if (offer->is_rejected)
             continue;
         array_add(&m->placements, SLICE_OF(offer->appended_at));
         TRY(put_pieces(m, slice_from(array_slice(&offer->encoded), sizeof offer->head)));

@@ -96,7 +96,7 @@ err_t birth_commit(struct view *view, struct inode *shard, uint64_t id, const st
     buffer_drop(whole);
     buffer_drop(encoded);
     struct swap swap = first_write(shard);
-    swap.terms.growth = true;
+    swap.conditions.growth = true;
     err_t err = view_commit_beside(view, &swap);
     *created = swap.result;
     if (!err && swap.err)

@@ -109,7 +109,7 @@ static err_t create_children(struct fs *fs, const struct slot *slot, uint64_t fi
         for (; e && child_index(e->hash, slot->depth) == i; e = directory_next_entry(slot->shard, e))
             child.data.bytes += entry_slice(e).bytes;
         encoded[i] = inode_encode(&child);
-        swaps[i] = (struct swap){.id = first + i, .payload = buffer_slice(encoded[i]), .terms = {.growth = true}};
+        swaps[i] = (struct swap){.id = first + i, .payload = buffer_slice(encoded[i]), .conditions = {.growth = true}};
     }
     register_swap_many(fs, swaps, SHARD_FANOUT);
     err_t err = E_OK;

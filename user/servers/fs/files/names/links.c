@@ -69,7 +69,7 @@ static err_t commit_in_steps(struct view *view, struct inode *inode, struct link
     view_splice(view, &inode->links, (struct slice){inode->links.at, 0}, SLICE_OF(link));
     inode_mark_changed(inode);
     TRY(view_validate(view));
-    TRY(inode_swap(view->fs, inode, (struct terms){.lease = view->lease}, NULL));
+    TRY(inode_swap(view->fs, inode, (struct conditions){.lease = view->lease}, NULL));
     err_t err = view_commit(view);
     if (!err)
         unused.detail = replaced;

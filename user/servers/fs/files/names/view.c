@@ -187,11 +187,11 @@ static err_t write_changes(const struct view *view, struct slice writes, struct 
 {
     const struct record_write *write = writes.at;
     if (!other)
-        return records_swap(view->fs, writes, (struct terms){.lease = view->lease});
+        return records_swap(view->fs, writes, (struct conditions){.lease = view->lease});
     ASSERT(writes.bytes == sizeof *write);
     const struct swap change = {.expected = write->expected,
                                 .payload = buffer_slice(write->payload),
-                                .terms = {.growth = other->terms.growth, .lease = view->lease}};
+                                .conditions = {.growth = other->conditions.growth, .lease = view->lease}};
     return record_swap(view->fs, change, other, NULL);
 }
 

@@ -19,7 +19,7 @@ struct permit_holder {
 };
 
 struct permit_table {
-    struct permit_table *next;
+    struct hash_link link;
     uint64_t id;
     uint32_t term; /* NO_TERM: only servers of release 0.7 have asked */
     struct array holders;
@@ -58,31 +58,27 @@ static bool is_unused(const struct permit_table *table)
     return !table->holders.bytes && !table->waiting.first;
 }
 
-/* The link to it, which is NULL if the file has none. */
-static struct permit_table **find_table(struct fs *fs, uint64_t id)
+/* Returns NULL if the file has none. */
+static struct permit_table *find_table(struct fs *fs, uint64_t id)
 {
-    struct permit_table **link = &fs->order->permit_tables[id % PERMIT_BUCKETS];
-    while (*link && (*link)->id != id)
-        link = &(*link)->next;
-    return link;
+    return HASH_ITEM(hash_find(&fs->order->permit_tables, id), struct permit_table, link);
 }
 
-static bool free_if_unused(struct permit_table **link)
+static void free_if_unused(struct fs *fs, struct permit_table *table)
 {
-    struct permit_table *table = *link;
     if (!table || !is_unused(table))
-        return false;
+        return;
     array_free(&table->holders);
-    *link = table->next;
+    hash_remove(&fs->order->permit_tables, &table->link);
     release(table);
-    return true;
 }
 
-static struct permit_table *add_table(struct permit_table **link, uint64_t id)
+static struct permit_table *add_table(struct fs *fs, uint64_t id)
 {
-    *link = allocate(sizeof **link);
-    (*link)->id = id;
-    return *link;
+    struct permit_table *table = allocate(sizeof *table);
+    table->id = id;
+    hash_add(&fs->order->permit_tables, &table->link, id);
+    return table;
 }
 
 static struct permit_holder *holder_of(struct permit_table *table, uint32_t node)
@@ -224,7 +220,7 @@ static err_t await_commit(struct fs *fs, uint64_t id, struct call *recall, uint6
             return recall->err;
         if (!recall->err || (is_cut_off && ask_around(fs, id, node, 0)))
             return E_OK;
-        const uint64_t last_write_at = smaller(heard_at, fs_peer(fs, node)->doubted_since + PERMIT_TIME);
+        const uint64_t last_write_at = smaller(heard_at, fs_peer(fs, node)->suspected_since + PERMIT_TIME);
         if (verdict == SERVER_LOST && host_now() >= last_write_at + SILENCE) {
             if (!is_cut_off || !ask_around(fs, id, node, RECALL_PROBE))
                 return recall->err;
@@ -393,17 +389,12 @@ struct idle_holder {
     uint32_t node;
 };
 
-static void find_idle_holders(struct permit_table **link, struct array *idle)
+static void find_idle_holders(const struct permit_table *table, struct array *idle)
 {
-    while (*link) {
-        if (free_if_unused(link))
-            continue;
-        EACH (const struct permit_holder, holder, (*link)->holders) {
-            const struct idle_holder found = {(*link)->id, holder->heard_at, holder->node};
-            if (host_now() >= holder->heard_at + IDLE_TIME)
-                array_add(idle, SLICE_OF(found));
-        }
-        link = &(*link)->next;
+    EACH (const struct permit_holder, holder, table->holders) {
+        const struct idle_holder found = {table->id, holder->heard_at, holder->node};
+        if (host_now() >= holder->heard_at + IDLE_TIME)
+            array_add(idle, SLICE_OF(found));
     }
 }
 
@@ -416,11 +407,11 @@ static err_t recall_idle(struct fs *fs, struct idle_holder idle)
     const err_t err = rpc_wait(&call, host_now() + RPC_PATIENCE);
     rpc_end(fs, &call);
     TRY(err);
-    struct permit_table **link = find_table(fs, idle.id);
-    struct permit_holder *holder = *link ? find_holder(*link, idle.node) : NULL;
+    struct permit_table *table = find_table(fs, idle.id);
+    struct permit_holder *holder = table ? find_holder(table, idle.node) : NULL;
     if (holder && holder->heard_at == idle.heard_at)
-        remove_holder(*link, holder);
-    (void)free_if_unused(link);
+        remove_holder(table, holder);
+    free_if_unused(fs, table);
     return E_OK;
 }
 
@@ -429,8 +420,12 @@ static void tidy_task(struct fs *fs, void *unused)
 {
     struct array idle = {0};
     struct node_set silent = {0};
-    for (uint32_t i = 0; i < PERMIT_BUCKETS; i++)
-        find_idle_holders(&fs->order->permit_tables[i], &idle);
+    for (struct hash_link *link = hash_after(&fs->order->permit_tables, NULL); link;) {
+        struct permit_table *table = HASH_ITEM(link, struct permit_table, link);
+        link = hash_after(&fs->order->permit_tables, link);
+        find_idle_holders(table, &idle);
+        free_if_unused(fs, table);
+    }
     EACH (const struct idle_holder, holder, idle) {
         if (!node_set_has(&silent, holder->node) && recall_idle(fs, *holder) != E_OK)
             node_set_add(&silent, holder->node);
@@ -451,11 +446,11 @@ static void tidy_if_due(struct fs *fs)
 
 static void serve_close(struct fs *fs, struct envelope *envelope)
 {
-    struct permit_table **link = find_table(fs, envelope->header.object);
-    struct permit_holder *holder = *link ? find_holder(*link, envelope->node) : NULL;
+    struct permit_table *table = find_table(fs, envelope->header.object);
+    struct permit_holder *holder = table ? find_holder(table, envelope->node) : NULL;
     if (holder && is_newer(request_of(envelope).batch, holder))
-        remove_holder(*link, holder);
-    (void)free_if_unused(link);
+        remove_holder(table, holder);
+    free_if_unused(fs, table);
     rpc_reply(fs, envelope, E_OK, NULL);
 }
 
@@ -467,16 +462,17 @@ static void note_take_over(struct permit_table *table)
 
 void arbiter_take_over(struct fs *fs, uint64_t id)
 {
-    struct permit_table **link = find_table(fs, id);
-    note_take_over(*link ? *link : add_table(link, id));
+    struct permit_table *table = find_table(fs, id);
+    note_take_over(table ? table : add_table(fs, id));
 }
 
 /* Only this node's runs begin the terms that name it, so a request's term is never ahead of the file's. */
 static struct permit_table *table_for(struct fs *fs, uint64_t id, struct permit_request request)
 {
-    struct permit_table **link = find_table(fs, id);
-    const bool is_new = !*link;
-    struct permit_table *table = is_new ? add_table(link, id) : *link;
+    struct permit_table *table = find_table(fs, id);
+    const bool is_new = !table;
+    if (is_new)
+        table = add_table(fs, id);
     if (request.is_closing && request.term >= table->term && !table->unknown_since)
         note_take_over(table);
     else if (is_new && request.run != fs->runs->own.run && !terms_continue_earlier_runs(fs))

@@ -67,7 +67,7 @@ static void keep_whole(struct file *file, uint8_t whole, uint32_t term, uint64_t
     file->permits.term = term;
 }
 
-/* Blocks. E_UNREACHABLE: the arbiter is lost. E_TIMED_OUT: it is doubted. Another may have replaced it by then. */
+/* Blocks. E_UNREACHABLE: the arbiter is lost. E_TIMED_OUT: it is suspected. Another may have replaced it by then. */
 static err_t await_arbiter(struct fs *fs, struct call *call, struct rpc_header header, struct buffer *body)
 {
     for (;;) {

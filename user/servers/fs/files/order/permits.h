@@ -45,63 +45,64 @@ struct PACKED permit_range {
 struct PACKED permit_request {
     struct permit_range range;
     uint64_t batch;
-    uint32_t run;   /* of the arbiter, from the inode */
-    uint8_t access; /* PERMIT_NONE: the server has closed the file, and wants no answer */
-    uint32_t term;  /* these two: from the inode */
-    uint8_t is_closing;
+    uint32_t run;       /* The inode names this run of the arbiter. */
+    uint8_t access;     /* PERMIT_NONE says that the server has closed the file, and wants no answer. */
+    uint32_t term;      /* The inode names this term. */
+    uint8_t is_closing; /* The inode marks that term as closing. */
 };
 
 struct PACKED permit_reply {
-    uint8_t whole;      /* the enum permit_access for the whole file */
-    uint8_t has_waited; /* for a recall */
+    uint8_t whole;      /* The server has this enum permit_access to the whole file. */
+    uint8_t has_waited; /* The request had to wait for a recall. */
     uint32_t term;
-    uint8_t is_sole_writer; /* no other has been recalled lately, whose commit could still be in flight by rule 3 */
+    uint8_t is_sole_writer; /* No other writer was recalled lately, so no commit of rule 3 is in flight. */
 };
 
-/* Of an open file. */
+/* What a server knows about its permits for one open file. */
 struct permits {
-    uint8_t whole; /* its access to the whole file, until `whole_until` and in that generation of the lease */
-    uint64_t whole_until;
-    uint32_t lease;
-    uint32_t term; /* these two: of `whole` */
-    bool is_sole_writer;
-    uint64_t arbiter_until; /* for which the arbiter in file->inode counts as current */
-    uint32_t arbiter;       /* the node that was asked last, or 0 */
-    uint64_t batch;         /* 0: the next request begins one */
-    uint32_t calls;         /* between permit_begin and permit_end */
-    uint32_t recalls;
-    uint32_t writers;       /* the openers with `is_writer` */
-    uint64_t reads_from;    /* before that, it asks for no permit to read */
-    struct queue recallers; /* that wait for the commit */
+    uint8_t whole;          /* The server has this enum permit_access to the whole file. */
+    uint64_t whole_until;   /* That access ends at this time. */
+    uint32_t lease;         /* It also ends with this generation of the node's lease. */
+    uint32_t term;          /* It was given in this term. */
+    bool is_sole_writer;    /* The reply that gave it said so. */
+    uint64_t arbiter_until; /* Until this time, the arbiter in file->inode counts as current. */
+    uint32_t arbiter;       /* This node was asked last. It is 0 if none was. */
+    uint64_t batch;         /* See rule 4. If it is 0, the next request begins a batch. */
+    uint32_t calls;         /* This many calls are between permit_begin and permit_end. */
+    uint32_t recalls;       /* This many recalls have arrived. */
+    uint32_t writers;       /* This many openers have `is_writer`. */
+    uint64_t reads_from;    /* Before this time, the server asks for no permit to read. */
+    struct queue recallers; /* These recalls wait for the commit. */
 };
 
 struct permit {
-    uint32_t recalls;
-    uint32_t term; /* for the origin of the change */
+    uint32_t recalls; /* A later recall makes the count of the file differ from this one. */
+    uint32_t term;    /* The origin of the change gets this term. */
 };
-
-#define PERMIT_BUCKETS 256u
 
 struct write_order {
-    uint32_t recalls; /* of the permits for any file */
-    struct permit_table *permit_tables[PERMIT_BUCKETS];
-    uint64_t tidy_at; /* those tables, or later. DEADLINE_NEVER: a task is doing it */
+    uint32_t recalls;                /* This many recalls have arrived, for all files together. */
+    struct hash_table permit_tables; /* The key is the file's id. */
+    uint64_t tidy_at; /* From this time on, a request has the tables tidied. It is DEADLINE_NEVER during that work. */
 };
 
-/* permits.c. The inode part for a regular file that this server creates. Blocks. */
+/* permits.c. Returns the inode part for a regular file that this server creates. Blocks. */
 struct slice permits_arbiter_part(struct fs *fs);
-/* Then no other node has uncommitted writes that matter for this access, unless a newer inode has another term. */
+/* If this is true, no other node has uncommitted writes that matter for this access, unless a newer inode has another
+ * term. */
 bool permits_has_whole(const struct file *file, enum permit_access access);
 /* Blocks; the caller does not hold the file's mutex. Afterwards other nodes have committed their earlier writes to the
  * range. After a success the caller must call permit_end. */
 err_t permit_begin(struct file *file, enum permit_access access, struct permit_range range, struct permit *permit);
-/* False: the permit was recalled, so a write under it must be committed at once. */
+/* Returns false if the permit was recalled. A write under it must then be committed at once. */
 bool permit_end(struct file *file, struct permit permit);
-void permits_note_inode(struct file *file, const struct inode *next); /* before it replaces file->inode */
-void permits_end_batch(struct file *file);                            /* its buffered writes are committed or dropped */
+/* Call this before `next` replaces file->inode. */
+void permits_note_inode(struct file *file, const struct inode *next);
+/* Call this once the file's buffered writes are committed or dropped. */
+void permits_end_batch(struct file *file);
 void permits_close(struct file *file);
-void permits_serve_recall(struct fs *fs, struct envelope *request); /* takes the request */
+void permits_serve_recall(struct fs *fs, struct envelope *request); /* It takes the request. */
 
 /* arbiter.c. Neither blocks. */
-void arbiter_serve(struct fs *fs, struct envelope *request); /* takes the request */
-void arbiter_take_over(struct fs *fs, uint64_t id);          /* before this server replaces the file's arbiter */
+void arbiter_serve(struct fs *fs, struct envelope *request); /* It takes the request. */
+void arbiter_take_over(struct fs *fs, uint64_t id);          /* Call it before this server becomes the arbiter. */

@@ -1,5 +1,5 @@
 /* Gives each module its state, and each layer what it needs from those above. Starts the background tasks. */
-#include "files/accounts/promises.h"
+#include "files/accounts/reservations.h"
 #include "files/accounts/usage.h"
 #include "files/history/versions.h"
 #include "files/joint/joint.h"

@@ -5,7 +5,7 @@
  *   - A connection ends when its peer is down or has rebooted, or the cluster key has changed.
  *   - All nodes may dial at once. Those beyond the limit of handshakes wait in the listener's queue. Only an address
  *     with more handshakes than a file server ever begins is rejected, so that it cannot occupy them all.
- *   - In a large cluster, an idle connection is *retired*. Each side sends a farewell as its last record, and reads
+ *   - In a large cluster, an idle connection is *shut down*. Each side sends a farewell as its last record, and reads
  * until that of the other side. So no message is lost and no call fails. Later messages take a new connection. */
 #include "server/network/channel.h"
 #include "store/drives.h"
@@ -52,7 +52,7 @@ static void close_connection(struct connection *c)
     rpc_peer_failed(&the_fs, c->channel.node);
 }
 
-static void retire(struct connection *c)
+static void say_farewell(struct connection *c)
 {
     if (!c->is_retiring && !c->closed)
         queue_push(&c->queue, channel_farewell(&c->channel));
@@ -97,7 +97,7 @@ static void receive_until_closed(struct connection *c)
         if (channel_is_farewell(envelope)) {
             envelope_free(envelope);
             c->has_heard_farewell = true;
-            retire(c);
+            say_farewell(c);
             break;
         }
         struct drive *drive = envelope->header.op == RPC_REPLY ? NULL : drive_for_request(&the_fs, &envelope->header);
@@ -229,7 +229,7 @@ static void end_if_idle(struct connection *c)
     if (c->is_retiring)
         close_connection(c);
     else if (fs_is_in_large_cluster(&the_fs))
-        retire(c);
+        say_farewell(c);
 }
 
 /* The table is usually in the order of the numbers, without gaps. */

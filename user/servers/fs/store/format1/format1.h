@@ -33,7 +33,7 @@ struct partition {
     char name[24];
     uint64_t log_bytes, index_bytes;
     bool log_exists;
-    /* Gathers small sequential writes. It starts on a block boundary. */
+    /* Coalesces small sequential writes. It starts on a block boundary. */
     uint8_t *window;
     uint64_t window_offset;
     size_t window_bytes;

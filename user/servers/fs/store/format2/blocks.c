@@ -90,7 +90,7 @@ void blocks_release(struct format2 *v2, struct run run)
 {
     array_add(&v2->released, SLICE_OF(run));
     v2->released_blocks += run.count;
-    v2->retires_blocks |= is_unreadable(v2, run);
+    v2->releases_bad_run |= is_unreadable(v2, run);
 }
 
 void cursors_include(struct format2 *v2, struct run run)
@@ -117,7 +117,7 @@ void blocks_free_released(struct format2 *v2)
     }
     array_free(&v2->released);
     v2->released_blocks = 0;
-    v2->retires_blocks = false;
+    v2->releases_bad_run = false;
 }
 
 uint64_t blocks_find_run(struct format2 *v2, uint64_t count)

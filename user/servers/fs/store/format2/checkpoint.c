@@ -60,7 +60,7 @@ static void drop_changes(struct format2 *v2)
         v2->added[table] = 0;
     }
     array_free(&v2->group);
-    v2->changed_bytes = v2->promised_blocks = 0;
+    v2->changed_bytes = v2->budgeted_blocks = 0;
     v2->growth_bytes = 0;
 }
 

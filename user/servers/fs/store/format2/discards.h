@@ -15,4 +15,4 @@ void discards_note(struct format2 *v2, struct run run);
 void discards_note_all(struct format2 *v2);
 void discards_forget(struct format2 *v2);
 uint64_t discards_due_at(const struct store *s);
-void discards_serve(struct store *s); /* blocks; after each turn of the store's task */
+void discards_serve(struct store *s); /* blocks; after each iteration of the store's task */

@@ -147,13 +147,13 @@ struct format2 {
     struct array released; /* struct run */
     uint64_t released_blocks;
     struct array unreadable; /* struct run: never reused */
-    bool retires_blocks;     /* a released run is unreadable */
+    bool releases_bad_run;   /* a released run is unreadable */
 
     struct array changes[TABLE_COUNT]; /* ordered by id */
     int64_t added[TABLE_COUNT];        /* records, by the changes */
     uint64_t changed_bytes;            /* of the cells in `changes` */
     int64_t growth_bytes;              /* an estimate of what the checkpoint will add */
-    uint64_t promised_blocks;          /* more than the checkpoint can need */
+    uint64_t budgeted_blocks;          /* more than the checkpoint can need */
     struct array flaws;
     struct array lost; /* struct child: pages of which both copies are bad */
 

@@ -1,14 +1,14 @@
 /* This file gets, puts, removes and lists the records of formats 2 and 3, and decides whether a change fits.
  *
  * A *change* is the newest cell of a record that was put or removed since the last checkpoint. Changes are kept in
- * memory, in the order of their ids. The *promised* blocks are an upper bound on what the next checkpoint needs for
- * them. The *floor* is free space that lets a checkpoint remove a record, and the *reserve* is further space for
+ * memory, in the order of their ids. The *budgeted* blocks are an upper bound on what the next checkpoint needs for
+ * them. The *margin* is free space that lets a checkpoint remove a record, and the *reserve* is further space for
  * deleting and renaming files.
  *
  * 1. A record has at most one change, which hides the record's cell in the tree from every read and every listing.
- * 2. A change is admitted only if the available blocks cover all promises, including its own. It is refused only
- *    if a checkpoint would free no more.
- * 3. A put that adds or enlarges a record must also leave the floor free. Without ROOM_RESERVE, it must leave the
+ * 2. A change is admitted only if the available blocks cover the budgets of all changes, including its own. It is
+ *    refused only if a checkpoint would free no more.
+ * 3. A put that adds or enlarges a record must also leave the margin free. Without ROOM_RESERVE, it must leave the
  *    reserve free too.
  * 4. Only the body of a chunk is written outside the log before a checkpoint. Every other record is logged whole.
  * 5. A change releases the blocks of the body that it replaces. They are not reused before the next checkpoint. */
@@ -19,7 +19,7 @@
 #define CHANGED_SHARE  16u /* of the server's memory */
 #define CHANGED_MIN    (256u << 10)
 #define NEW_ROOT_PAGES TABLE_COUNT
-#define FLOOR_BLOCKS   80u /* always free, so that a checkpoint can remove a record */
+#define MARGIN_BLOCKS  80u /* always free, so that a checkpoint can remove a record */
 #define RESERVE_BLOCKS 40u /* with 1/256 of the disk: for deleting and renaming files */
 
 struct listing {
@@ -98,16 +98,16 @@ void changes_apply(struct store *s, enum table table, struct buffer *cell)
     v2->growth_bytes += footprint(table, cell) - footprint(table, old);
     buffer_drop(old);
     v2->changed_bytes += cell->bytes;
-    v2->promised_blocks += unplaced_blocks(cell);
+    v2->budgeted_blocks += unplaced_blocks(cell);
     struct change *earlier = find_change(&v2->changes[table], change.id);
     if (earlier) {
-        ASSERT(v2->changed_bytes >= earlier->cell->bytes && v2->promised_blocks >= unplaced_blocks(earlier->cell));
+        ASSERT(v2->changed_bytes >= earlier->cell->bytes && v2->budgeted_blocks >= unplaced_blocks(earlier->cell));
         v2->changed_bytes -= earlier->cell->bytes;
-        v2->promised_blocks -= unplaced_blocks(earlier->cell);
+        v2->budgeted_blocks -= unplaced_blocks(earlier->cell);
         buffer_drop(earlier->cell);
         *earlier = change;
     } else {
-        v2->promised_blocks += path_blocks(v2);
+        v2->budgeted_blocks += path_blocks(v2);
         array_insert(&v2->changes[table], position_of(&v2->changes[table], change.id), SLICE_OF(change));
     }
 }
@@ -117,24 +117,24 @@ bool changes_have_room(const struct format2 *v2, uint64_t body_blocks)
     size_t count = (v2->changes[TABLE_REGISTERS].bytes + v2->changes[TABLE_CHUNKS].bytes) / sizeof(struct change);
     return count < CHANGES_MAX &&
            v2->changed_bytes < larger(drive_memory_bytes(v2->store->drive) / CHANGED_SHARE, CHANGED_MIN) &&
-           blocks_available(v2) >= v2->promised_blocks + body_blocks + path_blocks(v2) + COPIES * NEW_ROOT_PAGES;
+           blocks_available(v2) >= v2->budgeted_blocks + body_blocks + path_blocks(v2) + COPIES * NEW_ROOT_PAGES;
 }
 
 static uint64_t kept_free(const struct format2 *v2, enum room room)
 {
     if (room == ROOM_RESERVE)
-        return FLOOR_BLOCKS;
+        return MARGIN_BLOCKS;
     const uint64_t reserve = RESERVE_BLOCKS + v2->blocks / 256;
-    return FLOOR_BLOCKS + (room == ROOM_HALF_RESERVE ? reserve / 2 : reserve);
+    return MARGIN_BLOCKS + (room == ROOM_HALF_RESERVE ? reserve / 2 : reserve);
 }
 
 /* Near the limit only a checkpoint tells how much is free. */
 static err_t admit(struct store *s, uint64_t body_blocks, uint64_t must_stay_free)
 {
     struct format2 *v2 = s->v2;
-    for (bool exact = !v2->promised_blocks && !v2->released_blocks;; exact = true) {
+    for (bool exact = !v2->budgeted_blocks && !v2->released_blocks;; exact = true) {
         if (changes_have_room(v2, body_blocks) &&
-            blocks_available(v2) >= v2->promised_blocks + body_blocks + must_stay_free)
+            blocks_available(v2) >= v2->budgeted_blocks + body_blocks + must_stay_free)
             return E_OK;
         if (exact)
             return E_FULL;
@@ -188,7 +188,7 @@ static void remove_record(struct store *s, enum table table, uint64_t id)
     if (admit(s, 0, 0) == E_OK)
         change(s, table, cell_new((struct cell){.id = id, .kind = CELL_REMOVED}, NO_BYTES, NO_BYTES));
     else
-        s->failed = true; /* bad blocks have taken the floor */
+        s->failed = true; /* bad blocks have taken the margin */
 }
 
 static bool wants_more(const struct listing *l)
@@ -266,7 +266,7 @@ static void commit(struct store *s)
         shrinks |= -v2->added[table] > (int64_t)(v2->super.trees[table].root.records / 2 + SCAN_BATCH);
     if (v2->flaws.bytes)
         mend_flaws(s);
-    else if (shrinks || v2->retires_blocks || !log_write(s))
+    else if (shrinks || v2->releases_bad_run || !log_write(s))
         checkpoint(s);
 }
 

@@ -169,7 +169,7 @@ void tree_walk(struct store *s, struct selection selection, bool (*visit)(void *
 
 void trees_rebuild_bitmap(struct store *s)
 {
-    ASSERT(!s->v2->released.bytes && !s->v2->promised_blocks);
+    ASSERT(!s->v2->released.bytes && !s->v2->budgeted_blocks);
     bitmap_reset(s->v2);
     for (enum table table = 0; table < TABLE_COUNT; table++) {
         struct node root = root_of(s, table);

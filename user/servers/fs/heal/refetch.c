@@ -130,7 +130,7 @@ static err_t start_adoption(struct sweep *s, struct fanout *read, struct call *a
     return err;
 }
 
-static err_t recall_registers(struct sweep *s, struct slice ids)
+static err_t refetch_registers(struct sweep *s, struct slice ids)
 {
     struct paxos_ballot none = {0};
     size_t count = ids.bytes / sizeof(uint64_t);
@@ -157,7 +157,7 @@ static err_t recall_registers(struct sweep *s, struct slice ids)
     return err;
 }
 
-static err_t recall_chunk(struct sweep *s, uint64_t id)
+static err_t refetch_chunk(struct sweep *s, uint64_t id)
 {
     struct buffer *chunk;
     if (!sweep_own_replica(s, id) || sweep_ask(s, RPC_HAS, id, NO_BYTES, NULL) == E_OK)
@@ -172,19 +172,19 @@ static err_t recall_chunk(struct sweep *s, uint64_t id)
     return sweep_ask(s, RPC_VERIFY, id, NO_BYTES, NULL);
 }
 
-static err_t recall_objects(struct sweep *s, const struct batch *b)
+static err_t refetch_objects(struct sweep *s, const struct batch *b)
 {
     s->drive->sweep.progress.visited += b->ids.bytes / sizeof(uint64_t);
     if (b->range.table == TABLE_REGISTERS)
-        return recall_registers(s, array_slice(&b->ids));
+        return refetch_registers(s, array_slice(&b->ids));
     EACH (const uint64_t, id, b->ids) {
-        TRY(recall_chunk(s, *id));
+        TRY(refetch_chunk(s, *id));
     }
     return E_OK;
 }
 
 /* Goes on past a batch that fails, unless all the others would fail too. */
-static err_t recall_range(struct sweep *s, struct doubt range, uint32_t doubts_raised)
+static err_t refetch_range(struct sweep *s, struct doubt range, uint32_t doubts_raised)
 {
     struct store *store = s->drive->replica.store;
     for (;;) {
@@ -193,7 +193,7 @@ static err_t recall_range(struct sweep *s, struct doubt range, uint32_t doubts_r
         bool gives_up = s->drive->sweep.gives_up;
         err_t err = E_IO;
         if (b.complete || gives_up)
-            err = recall_objects(s, &b);
+            err = refetch_objects(s, &b);
         array_free(&b.ids);
         if (store->doubts_raised != doubts_raised || s->fs->roster->epoch != s->epoch)
             return E_AGAIN;
@@ -207,13 +207,13 @@ static err_t recall_range(struct sweep *s, struct doubt range, uint32_t doubts_r
     }
 }
 
-err_t recall(struct drive *drive)
+err_t refetch(struct drive *drive)
 {
     struct fs *fs = drive->fs;
     struct store *store = drive->replica.store;
     struct store_state state = store->state;
     uint32_t doubts_raised = store->doubts_raised;
-    drive->sweep.recall_stuck &= state.doubt_count > 0;
+    drive->sweep.refetch_stuck &= state.doubt_count > 0;
     if (!state.doubt_count)
         return E_OK;
     if (drive->sweep.fenced_doubts != doubts_raised &&
@@ -223,14 +223,14 @@ err_t recall(struct drive *drive)
     struct sweep s = sweep_begin(drive);
     err_t err = E_OK;
     for (uint32_t i = 0; i < state.doubt_count && !err; i++)
-        err = recall_range(&s, state.doubts[i], doubts_raised);
+        err = refetch_range(&s, state.doubts[i], doubts_raised);
     sweep_ask(&s, RPC_COMMIT, 0, NO_BYTES, NULL);
     if (err == E_AGAIN)
         return err;
     if (!store->state.doubt_count)
         host_log(fs, "the store has fetched what it had lost, and votes again");
-    else if (!drive->sweep.recall_stuck)
+    else if (!drive->sweep.refetch_stuck)
         host_log_error(fs, "the store has lost data and waits for the other replicas; see `fs status`");
-    drive->sweep.recall_stuck = store->state.doubt_count > 0;
-    return drive->sweep.recall_stuck ? E_IO : E_OK;
+    drive->sweep.refetch_stuck = store->state.doubt_count > 0;
+    return drive->sweep.refetch_stuck ? E_IO : E_OK;
 }

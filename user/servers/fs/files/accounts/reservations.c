@@ -1,17 +1,17 @@
 /* A write can report a full disk later, but a store to a mapping cannot, and fallocate says that there will be room. So
- * a server promises them free space.
+ * a server reserves free space for them.
  *
- * 1. Each pinned block holds the space of a chunk. A file holds what fallocate has promised and it has not used yet.
- * 2. A server reads the free space from the stores, and deducts its promises. It then admits its share of what is
+ * 1. Each pinned block holds the space of a chunk. A file holds what fallocate has reserved and it has not used yet.
+ * 2. A server reads the free space from the stores, and deducts its reservations. It then admits its share of what is
  *    left without asking again. It refuses only after a new reading, and admits all while the stores cannot tell.
- * 3. While it has promised only a few pinned blocks, it checks no write. A reading then serves for a minute, unless a
+ * 3. While it has reserved only a few pinned blocks, it checks no write. A reading then serves for a minute, unless a
  *    store has warned that it is nearly full.
  * 4. An account's stores to allocated blocks may use part of the admin's reserve. They add nothing unless a snapshot
  *    has the old blocks, and so a database survives a /data that others have filled.
  *
- * Servers do not see each other's promises. If another node takes the space, stores wait in memory, and fallocate
+ * Servers do not see each other's reservations. If another node takes the space, stores wait in memory, and fallocate
  * fails. */
-#include "files/accounts/promises.h"
+#include "files/accounts/reservations.h"
 #include "files/accounts/quota.h"
 #include "files/accounts/space_share.h"
 #include "quorum/garbage.h"
@@ -28,9 +28,9 @@ static uint64_t minus(uint64_t a, uint64_t b)
     return a - smaller(a, b);
 }
 
-static bool has_promises(const struct fs *fs)
+static bool has_reservations(const struct fs *fs)
 {
-    return fs->space->promising_files || fs->files->pinned_blocks >= UNCHECKED_BLOCKS;
+    return fs->space->reserving_files || fs->files->pinned_blocks >= UNCHECKED_BLOCKS;
 }
 
 static uint64_t square_root(uint64_t square)
@@ -68,7 +68,7 @@ static void read_space(struct fs *fs)
     array_free(&rows);
     uint64_t taken = unsettled + fs->files->pinned_blocks * CHUNK_BYTES;
     EACH_ACTIVE_FILE (file, fs)
-        taken += promise_left(file);
+        taken += reservation_left(file);
     fs->space->free_bytes = minus(status.free_bytes, taken + status.free_bytes / OVERHEAD_SHARE + OVERHEAD_BYTES);
     fs->space->total_bytes = err ? 0 : status.total_bytes;
     fs->space->spent_bytes = 0;
@@ -80,7 +80,7 @@ static struct free_space last_reading(const struct fs *fs)
     return (struct free_space){.total_bytes = fs->space->total_bytes, .free_bytes = fs->space->free_bytes};
 }
 
-struct free_space promises_read_space(struct fs *fs)
+struct free_space reservations_read_space(struct fs *fs)
 {
     mutex_lock(&fs->space->reading);
     read_space(fs);
@@ -119,55 +119,55 @@ static err_t take_space(struct fs *fs, uint64_t bytes, enum consumer who, uint64
     return E_OK;
 }
 
-err_t promises_admit_write(const struct file *file, size_t bytes, bool is_limited)
+err_t reservations_admit_write(const struct file *file, size_t bytes, bool is_limited)
 {
     struct fs *fs = file->fs;
-    if (!has_promises(fs)) {
+    if (!has_reservations(fs)) {
         fs->space->spent_bytes += bytes;
         return E_OK;
     }
-    if (bytes <= promise_left(file))
+    if (bytes <= reservation_left(file))
         return E_OK;
     return take_space(fs, bytes, is_limited ? FOR_ACCOUNT : FOR_ADMIN, UINT64_MAX);
 }
 
-err_t promises_admit_store(const struct file *file, uint64_t offset, bool is_limited)
+err_t reservations_admit_store(const struct file *file, uint64_t offset, bool is_limited)
 {
     struct fs *fs = file->fs;
     const uint64_t growth = file_growth(file, offset, 1);
     const enum consumer account = growth ? FOR_ACCOUNT : FOR_MAPPED_OVERWRITE;
     if (is_limited && growth)
         TRY(quota_admit_write(file, offset, 1));
-    if (growth && growth <= promise_left(file))
+    if (growth && growth <= reservation_left(file))
         return E_OK;
-    const bool is_calm = !has_promises(fs) && !fs->accounts->is_warned;
+    const bool is_calm = !has_reservations(fs) && !fs->accounts->is_warned;
     return take_space(fs, CHUNK_BYTES, is_limited ? account : FOR_ADMIN, is_calm ? CALM_LIFETIME : READING_LIFETIME);
 }
 
-err_t promise_make(struct file *file, uint64_t opener, uint64_t bytes, bool is_limited)
+err_t reservation_make(struct file *file, uint64_t opener, uint64_t bytes, bool is_limited)
 {
     struct fs *fs = file->fs;
-    const uint64_t more = minus(bytes, promise_left(file));
+    const uint64_t more = minus(bytes, reservation_left(file));
     if (!more)
         return E_OK;
-    mutex_lock(&fs->space->promising);
+    mutex_lock(&fs->space->reserving);
     const err_t of_space = take_space(fs, more, is_limited ? FOR_ACCOUNT : FOR_ADMIN, READING_LIFETIME);
     space_share_expect(fs, fs->space->spent_bytes);
     const err_t of_quota = is_limited ? quota_admit_bytes(file, more) : E_OK;
-    mutex_unlock(&fs->space->promising);
+    mutex_unlock(&fs->space->reserving);
     TRY(of_quota ? of_quota : of_space);
     fs->space->spent_bytes = larger(fs->space->spent_bytes, more); /* a reading may have missed it meanwhile */
-    if (!file->promise.opener)
-        fs->space->promising_files++;
-    file->promise.opener = opener;
+    if (!file->reservation.opener)
+        fs->space->reserving_files++;
+    file->reservation.opener = opener;
     file_activate(file);
-    file->promise.allocated_bytes = file_allocated_bytes(file) + bytes;
+    file->reservation.allocated_bytes = file_allocated_bytes(file) + bytes;
     return E_OK;
 }
 
-void promise_end(struct file *file)
+void reservation_end(struct file *file)
 {
-    if (file->promise.opener != 0)
-        file->fs->space->promising_files--;
-    file->promise = (struct promise){0};
+    if (file->reservation.opener != 0)
+        file->fs->space->reserving_files--;
+    file->reservation = (struct reservation){0};
 }
