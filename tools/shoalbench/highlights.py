@@ -12,8 +12,6 @@ SELECTIONS = {
         ("peers/all", "Leader power cut to next put, µs", "From the leader's power cut to the next put, µs"),
         ("jobs/slurm", "`sbatch --array` with output files, tasks per second", "Array tasks with output files, per s"),
         ("jobs/srun", "`srun -n 64 true` in an allocation, median s", "`srun -n 64 true`, s"),
-        ("scale/large-job", "128,000 ranks start and exchange keys, s",
-         "128,000 ranks on 1,000 simulated nodes start and exchange keys, s"),
         ("fs/peer", "write, MiB/s", "Writing a replicated file, MiB/s"),
         ("peers/all", "TCP bulk, Mbit/s", "TCP stream, Mbit/s"),
         ("linux/mpi", "MPI ping-pong between two nodes, one way, ms", "MPI message between two nodes, ms"),

@@ -96,9 +96,9 @@ def rows() -> Iterator[Row]:
     plain = simulate(live, NODES)
     slow = simulate(live, NODES, "--slow", SLOWNESS)
     lost = simulate(live, NODES, "--lose-at-ms", round(1000 * plain["exchange_s"] / 2))
-    yield Row(f"{NODES * RANKS:,} ranks start and exchange keys, s", plain["exchange_s"], "at most", 10, kind=Kind.CLUSTER)
-    yield Row(f"The same with one node {SLOWNESS} times slower, s", slow["exchange_s"], kind=Kind.CLUSTER)
-    yield Row("The step has ended after losing a node halfway, s", lost["done_s"], kind=Kind.CLUSTER)
+    yield Row(f"{NODES * RANKS:,} ranks start and exchange keys, s", plain["exchange_s"], "at most", 10, kind=Kind.STEADY)
+    yield Row(f"The same with one node {SLOWNESS} times slower, s", slow["exchange_s"], kind=Kind.STEADY)
+    yield Row("The step has ended after losing a node halfway, s", lost["done_s"], kind=Kind.STEADY)
     for title, few, many in zip(("`srun`'s memory", "Bytes that `srun` sends"), srun_kib(live, FEW_NODES), srun_kib(live, NODES)):
         yield Row(f"{title} with {NODES:,} nodes, KiB", many, kind=Kind.CLUSTER)
         yield Row(f"{title}, {NODES:,} nodes against {FEW_NODES}", many / few, "at most", 2, kind=Kind.CLUSTER)
