@@ -125,7 +125,8 @@ static inline err_t host_disk_write(struct fs *fs, uint32_t drive, uint64_t offs
     return host_disk_transfer(fs, drive, offset, &(struct slice){from, bytes}, 1, true);
 }
 
-/* Those that are not removed, when the node table was last read. It is read before any message is exchanged. */
+/* Those that are not removed, when the node table was last read. It is never 0, although the table is empty until a
+ * node that has just started has applied the log. */
 uint32_t host_node_count(struct fs *fs);
 
 /* The cluster's Raft service; these block. */

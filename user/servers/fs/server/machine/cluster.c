@@ -60,7 +60,7 @@ static err_t read_nodes(struct array *rows)
 
 uint32_t host_node_count(struct fs *fs)
 {
-    return node_count;
+    return node_count ? node_count : 1;
 }
 
 err_t host_nodes(struct fs *fs, struct array *node_states)
