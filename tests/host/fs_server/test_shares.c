@@ -30,7 +30,7 @@ static struct holding hold_all_but_one(enum resource resource, uint64_t capacity
 static void check_that_nothing_is_held(void)
 {
     pause_for(30 * SECOND);
-    CHECK_EQUAL(on(1)->accounts->holders.bytes, 0);
+    CHECK_EQUAL(on(1)->accounts->holdings.bytes, 0);
 }
 
 static void test_open_files(void)

@@ -79,7 +79,7 @@ static void end_waits(uint32_t file_count)
 static void check_that_nothing_is_held(void)
 {
     pause_for(3 * SECOND);
-    CHECK_EQUAL(on(1)->accounts->holders.bytes, 0);
+    CHECK_EQUAL(on(1)->accounts->holdings.bytes, 0);
     CHECK_EQUAL(on(1)->files->open.count, 0);
 }
 

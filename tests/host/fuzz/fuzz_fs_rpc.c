@@ -50,9 +50,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
     while (in.left) {
         serve(&s, &in);
         if (input_byte(&in) % 2)
-            store_commit(&s);
+            store_sync(&s);
     }
-    store_commit(&s);
+    store_sync(&s);
     uint64_t digest = digest_of_registers(&s);
     store_close(&s);
     MUST(store_mount(&s) == E_OK && !s.state.doubt_count && digest_of_registers(&s) == digest);

@@ -83,7 +83,7 @@ static void start_offer(uint32_t node, uint32_t expected, uint64_t offset, struc
     struct permits *permits = &openers[node].file->permits;
     permits->whole = PERMIT_WRITE;
     permits->whole_until = host_now() + PERMIT_TIME;
-    permits->lease = on(node)->lease->generation;
+    permits->lease = on(node)->lease->tenure;
     permits->term = arbitration_of(&openers[node].file->inode).term;
     OK(opener_attributes(&openers[node], &attributes));
     OK(opener_write(&openers[node], offset, data, origin));

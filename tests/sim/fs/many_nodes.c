@@ -204,7 +204,7 @@ static void files_are_deleted(void)
     run_on_every(world.count / DELETERS, 3, remove_own);
     pause_for(2 * SECOND);
     print_traffic("100 deletions on 100 nodes");
-    EXPECT(most(traffic.questions) <= (host_now() - began_at) / ROUND_INTERVAL);
+    EXPECT(most(traffic.questions) <= (host_now() - began_at) / POLL_INTERVAL);
     pause_for(SETTLING);
     EXPECT(stored_chunks() == before - DELETERS * each);
 

@@ -123,7 +123,7 @@ static void expect_shared_buffers(void)
     OK(opener_write(&openers[FILES - 1], 0, pattern(1, PIECE), NO_ORIGIN));
     EXPECT(openers[FILES - 1].file->commit_at);
     close_all(FILES);
-    EXPECT(!on(1)->files->buffered_bytes && !on(1)->accounts->holders.bytes);
+    EXPECT(!on(1)->files->buffered_bytes && !on(1)->accounts->holdings.bytes);
 }
 
 static void start_with_disks_of(uint64_t bytes)

@@ -152,7 +152,7 @@ static bool has_server(const struct mapper *m)
 
 static err_t ask_for_memory(const struct mapper *m)
 {
-    const struct mapping_request request = {.high = UINT64_MAX, .stores = is_writable(m), .origin = m->origin};
+    const struct mapping_request request = {.high = UINT64_MAX, .writes = is_writable(m), .origin = m->origin};
     mutex_lock(&m->opener->file->mutex);
     const err_t err = mapping_open(m->opener, &request);
     mutex_unlock(&m->opener->file->mutex);
@@ -179,7 +179,7 @@ bool map_can_resume(const struct mapper *old)
         if (page->state == DIRTY)
             return false;
     }
-    return !old->pages->notes.is_locked && !old->pages->notes.has_marked_stores;
+    return !old->pages->notes.is_locked && !old->pages->notes.has_marked_dirty;
 }
 
 err_t map_resume(const struct mapper *old, struct opener *o, uint64_t bytes, struct mapper *m)

@@ -66,7 +66,7 @@ void scenario_lock_shares(void)
         OK(i <= of_admin ? opener_close(&admins[i]) : E_OK);
     }
     EXPECT_ERROR(lock_whole(&here, FILE_LOCK_SHARED, LOCK_TRY), E_AGAIN);
-    EXPECT(!on(1)->accounts->holders.bytes && take_all_locks(ALICE, alices) == count);
+    EXPECT(!on(1)->accounts->holdings.bytes && take_all_locks(ALICE, alices) == count);
 }
 
 /* ---- space ---- */

@@ -84,7 +84,7 @@ bool host_cache_has(struct fs *fs, uint64_t id);
 struct buffer *host_cache_get(struct fs *fs, uint64_t id); /* blocks. NULL: it is not there */
 
 /* The memory of shared mappings. A page is missing, cached or pinned, and the host may evict a cached one at any time.
- * Programs store only to pinned pages, also while a task runs. For any other access to the pages of `file`, the host
+ * Programs write only to pinned pages, also while a task runs. For any other access to the pages of `file`, the host
  * calls mapping_fault. With NULL, no program maps them. They begin as one missing page. None of these blocks. */
 err_t host_pages_create(struct file *file, struct host_pages **pages);
 void host_pages_destroy(struct host_pages *pages);

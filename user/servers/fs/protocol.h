@@ -67,10 +67,10 @@ enum rpc_op {
     RPC_SCAN_CHUNKS = 37, /* nothing -> headers of chunks above `object` */
     RPC_COMPARE = 48,     /* struct compared, of the table `object` -> for each a byte: 1 if the store has it */
     RPC_LIST = 49,        /* local; struct selection -> struct listed */
-    RPC_COMMIT = 50,      /* local; makes the store's state durable */
+    RPC_SYNC = 50,        /* local; makes the store's state durable */
     RPC_UPGRADE = 51,     /* local, in any epoch; converts the store to format 2 */
     RPC_USAGE = 52,       /* struct user_range, stores -> struct charge; E_AGAIN while it counts. From release 0.5 on */
-    RPC_NOTES = 53,       /* local; struct pass_notes -> nothing, as RPC_COMMIT. Or nothing -> the stored ones */
+    RPC_NOTES = 53,       /* local; struct pass_notes -> nothing, as RPC_SYNC. Or nothing -> the stored ones */
     RPC_DRAIN = 54        /* in any epoch; `object`: whether the store is to leave the roster */
 };
 

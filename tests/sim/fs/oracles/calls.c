@@ -34,7 +34,7 @@ struct opener_call {
 static bool is_lost(const struct opener *o, const struct outcome *outcome)
 {
     const struct file *file = o->file;
-    if (outcome == file->outcome && !file->is_committing && file->lease != file->fs->lease->generation)
+    if (outcome == file->outcome && !file->is_committing && file->lease != file->fs->lease->tenure)
         return true;
     return outcome->loss != E_OK;
 }
@@ -254,7 +254,7 @@ err_t probe_opener_lock(struct opener *o, struct range_lock *lock, enum lock_cal
 
 err_t probe_mapping_open(const struct opener *o, const struct mapping_request *request)
 {
-    observed_opener_of(o)->file->has_unseen_changes |= request->stores;
+    observed_opener_of(o)->file->has_unseen_changes |= request->writes;
     return real_mapping_open(o, request);
 }
 

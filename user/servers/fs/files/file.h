@@ -18,7 +18,7 @@ struct byte_range {
     uint32_t start, end;
 };
 
-/* The uncommitted data of one chunk-sized block, from writes or from stores to a mapping. Only the written ranges
+/* The uncommitted data of one chunk-sized block, from writes or from mapped writes. Only the written ranges
  * replace the committed data, so nodes can write different parts of one block. */
 struct block {
     uint64_t index;
@@ -28,7 +28,7 @@ struct block {
     enum { BLOCK_WRITTEN, BLOCK_FILLED /* gets a chunk */, BLOCK_PUNCHED /* loses it */ } fate;
     bool is_changed; /* the next commit has it. Otherwise it only has pinned pages */
     bool fills_hole;
-    uint16_t pinned;    /* a bit for each page to which a mapping may store */
+    uint16_t pinned;    /* a bit for each page to which a mapping may write */
     uint16_t stored;    /* those that the host has reported dirty since their last commit */
     uint8_t *uncertain; /* NULL, or a bit for each byte; see mapped.c */
 };
@@ -84,7 +84,7 @@ struct file {
 
     uint64_t commit_at;    /* 0: no write to commit */
     uint64_t written_ns;   /* the calendar time of the last uncommitted write */
-    uint32_t lease;        /* its generation at the first uncommitted write */
+    uint32_t lease;        /* its tenure at the first uncommitted write */
     struct array blocks;   /* ordered by index */
     uint64_t end;          /* of the data in `blocks` */
     struct array appended; /* goes wherever the file ends at commit time; excludes changed `blocks` */
@@ -116,7 +116,7 @@ struct file {
 
     uint32_t overtaken;      /* how often other contents arrived than those that this node committed */
     uint32_t foreign_edits;  /* how often an inode arrived that another node may have written to */
-    uint32_t edits;          /* how often this node has changed the contents; stores count at their commit */
+    uint32_t edits;          /* how often this node has changed the contents; mapped writes count at their commit */
     struct mapping *mapping; /* NULL: it has no shared mapping. That holds a reference */
 
     struct array locks;     /* struct range_lock: those of this node */
@@ -152,11 +152,11 @@ struct mapping_hooks {
     void (*resized)(struct file *file, bool is_truncation);
     void (*lose_writes)(struct file *file);
     void (*note)(const struct file *file, bool is_committing);
-    void (*add_stores)(const struct file *file, uint64_t offset, uint8_t *to, size_t bytes);
-    err_t (*commit_stores)(struct file *file);
-    void (*leave_stores)(struct file *file);
+    void (*add_dirty)(const struct file *file, uint64_t offset, uint8_t *to, size_t bytes);
+    err_t (*commit_dirty)(struct file *file);
+    void (*leave_dirty)(struct file *file);
     bool (*is_of_task)(const struct file *file, uint64_t task);
-    bool (*has_stores_in)(const struct file *file, uint64_t first, uint64_t last);
+    bool (*is_dirty_in)(const struct file *file, uint64_t first, uint64_t last);
 };
 
 /* file.c. The first four need no mutex. */
@@ -176,7 +176,7 @@ uint64_t file_size(const struct file *file, const struct inode *committed);
  * give up while it loses to the changes of others. */
 err_t file_retry(struct file *file, err_t (*attempt)(struct file *, void *), void *context);
 err_t file_swap(struct file *file, const struct inode *next, struct conditions conditions);
-/* Reads for a mapping: without its stores, and with retries. */
+/* Reads for a mapping: without its mapped writes, and with retries. */
 err_t file_read_range(struct file *file, uint64_t offset, void *to, size_t bytes);
 struct file *file_after(const struct fs *fs, const struct file *file); /* from NULL to NULL; does not block */
 void file_activate(struct file *file);                                 /* does not block */
@@ -234,7 +234,7 @@ void file_gather_syncs(struct file *file);
 err_t file_commit_jointly(struct file *file, uint32_t epoch, bool *maybe_applied);
 /* Gives the fences of an inode after a write under that one. E_STALE_FENCE if it has seen a newer token of the lock. */
 err_t fences_add(struct slice earlier, struct fence fence, struct array *fences);
-/* The writes and the stores. Returns the result for the stores; lost writes count in `failures`. */
+/* The writes and the mapped writes. Returns the result for the mapped writes; lost writes count in `failures`. */
 err_t file_commit_both(struct file *file);
 /* Commits, and makes the change in the same swap. False if it was not made: it is not permitted, there was nothing to
  * commit, or the commit failed. */

@@ -132,7 +132,7 @@ uint32_t locks_lost_by_others(const struct file *file, uint64_t opener, uint32_t
     return locks_lost(file);
 }
 
-/* The stores to a mapping belong to no opener, so any lost lock may be theirs. */
+/* Mapped writes belong to no opener, so any lost lock may be theirs. */
 static bool has_lost_before(const struct file *file, const struct range_lock *wanted)
 {
     EACH (const struct range_lock, own, file->locks) {
@@ -387,15 +387,15 @@ static err_t try_publish(struct file *file, void *context)
     return err;
 }
 
-/* A lock protects the stores to its range, and a node's last lock on the file protects all. So SQLite commits nothing
- * when it releases a byte of its WAL index: it stores to other bytes, and holds one lock throughout. */
-static bool releases_stores(const struct file *file, const struct lock_change *change)
+/* A lock protects the mapped writes to its range, and a node's last lock on the file protects all. So SQLite commits
+ * nothing when it releases a byte of its WAL index: it writes other bytes, and holds one lock throughout. */
+static bool releases_dirty(const struct file *file, const struct lock_change *change)
 {
     if (!file->counts.pinned || change->wanted.type == FILE_LOCK_EXCLUSIVE)
         return false;
     EACH (const struct range_lock, own, change->kept) {
         if (!is_mapping(own))
-            return file->fs->mapped->has_stores_in(file, change->wanted.first, change->wanted.last);
+            return file->fs->mapped->is_dirty_in(file, change->wanted.first, change->wanted.last);
     }
     return true;
 }
@@ -409,8 +409,8 @@ static err_t publish(struct file *file, struct lock_change *change)
     err_t err = E_OK;
     if (!same || acquires || file->locks_unpublished) {
         file_commit(file);
-        if (!same && releases_stores(file, change) && file->fs->mapped->commit_stores(file) != E_OK)
-            file->fs->mapped->leave_stores(file);
+        if (!same && releases_dirty(file, change) && file->fs->mapped->commit_dirty(file) != E_OK)
+            file->fs->mapped->leave_dirty(file);
         err = file_retry(file, try_publish, change);
         if (err != E_AGAIN)
             file->locks_unpublished = err == E_IO || err == E_FULL;
@@ -483,7 +483,7 @@ static bool is_followed(struct file *file, uint64_t grant)
 }
 
 /* One of the rivals must add the joint entry, and all that try would queue for the inode. So they draw lots, with odds
- * that rise in each round. */
+ * that rise in each attempt. */
 static void await_joint_entry(struct file *file)
 {
     for (uint32_t odds = CLUSTER_NODES_MAX; odds > 1 && !has_joint_entry(file); odds /= 4) {

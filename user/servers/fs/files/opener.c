@@ -380,7 +380,7 @@ err_t opener_read_shared(struct opener *o, uint64_t offset, void *to, uint32_t b
     if (!err)
         blocks_read_ahead(file, r.offset, r.count);
     if (!err && file->mapping && !r.chunk)
-        file->fs->mapped->add_stores(file, r.offset, to, r.count);
+        file->fs->mapped->add_dirty(file, r.offset, to, r.count);
     if (!err && offset == FILE_OFFSET_OWN)
         o->position += r.count;
     ASSERT(!err || !r.chunk);
@@ -531,10 +531,10 @@ err_t opener_sync(struct opener *o)
     file_gather_syncs(o->file);
     if (enter(o)->batches == batches)
         file_commit(o->file);
-    const err_t of_stores = o->file->fs->mapped->commit_stores(o->file);
+    const err_t of_dirty = o->file->fs->mapped->commit_dirty(o->file);
     const err_t of_writes = take_owed(o, &o->owed.to_sync);
     o->owed.to_write = E_OK;
-    return leave(o, of_writes ? of_writes : of_stores);
+    return leave(o, of_writes ? of_writes : of_dirty);
 }
 
 /* A read needs no fsync to see the commits of other nodes, but a mapping would be late. */
@@ -590,7 +590,7 @@ static err_t describe_in_order(struct file *file, struct file_attributes *attrib
 /* Whether another node may have writes that the file must show, or this node writes that it must not. */
 static bool needs_opener(const struct file *file, const struct inode *current)
 {
-    if (file->commit_at && (file->lease != file->fs->lease->generation || term_has_ended(current, file->origin.term)))
+    if (file->commit_at && (file->lease != file->fs->lease->tenure || term_has_ended(current, file->origin.term)))
         return true;
     return file->permits.writers &&
            (!permits_has_whole(file, PERMIT_READ) || term_has_ended(current, file->permits.term));
@@ -653,7 +653,7 @@ static err_t change(struct opener *o, uint32_t which, const struct file_attribut
                     const struct file_ids *ids, bool is_current)
 {
     struct change_request r = {
-        {o->user, which, values, ids}, writer, .lease = o->file->fs->lease->generation, .is_current = is_current};
+        {o->user, which, values, ids}, writer, .lease = o->file->fs->lease->tenure, .is_current = is_current};
     if (o->file->inode.value->snapshot)
         return E_READ_ONLY;
     if (o->is_limited && which & CHANGE_GROUP)

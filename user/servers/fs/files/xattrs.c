@@ -40,7 +40,7 @@ static err_t try_xattr(struct file *file, void *context)
 /* A change that finds nothing to do makes no swap, so it starts from the current inode. */
 err_t opener_xattr(struct opener *o, struct vfs_xattr_call *call, struct writer writer)
 {
-    struct xattr_request r = {o, call, writer, .lease = o->file->fs->lease->generation};
+    struct xattr_request r = {o, call, writer, .lease = o->file->fs->lease->tenure};
     struct file *file = opener_enter(o);
     err_t err;
     if (vfs_xattr_changes(call->action))

@@ -1,5 +1,5 @@
 /* A repair changes the registers that it copies, so the catch-up after a long pass is long too. Like that pass
- * (round.c), it must end although each snapshot interrupts it.
+ * (lap.c), it must end although each snapshot interrupts it.
  *
  * 1. A *lap* goes over both tables, up to a fixed stamp. It notes the batches with incomplete objects as *gaps*.
  * 2. It compares what has changed since the last lap. Within the gaps of that lap, it compares all since the saved

@@ -2,7 +2,7 @@
  *
  * Every object names what should refer to it, so each can be checked by itself. An inode names its *links*, which
  * are directory entries. A *shard*, which is a part of a directory, names its parent. A chunk names its *owner*,
- * which is an inode, and the *generation* that the inode had when the chunk was written. The *holders* are the
+ * which is an inode, and the *generation* that the inode had when the chunk was written. The *referrers* are the
  * states of the owner that exist now or in a snapshot.
  *
  * 1. An object without a reference may belong to a write in flight. The collector therefore first changes the
@@ -10,11 +10,11 @@
  *    object.
  * 2. For a link or a shard, that register is the shard that lacks the reference. For a chunk, it is the owner, whose
  *    generation the collector raises. It does not raise it while a node with a lease has the file open.
- * 3. A chunk is garbage only if no holder refers to it, and its owner is gone or has a later generation.
+ * 3. A chunk is garbage only if no referrer refers to it, and its owner is gone or has a later generation.
  * 4. If the owner still exists, private mappings of its older states must first give up its chunks
  * (mappings/kept_states.h).
  * 5. An object stays if its check fails with an error. */
-#include "files/history/holders.h"
+#include "files/history/referrers.h"
 #include "files/history/versions.h"
 #include "files/names/directory.h"
 #include "heal/heal.h"
@@ -111,7 +111,7 @@ void owner_free(struct owner *owner)
     value_drop(owner->value);
     owner->value = NULL;
     owner->has_no_kept_states = false;
-    holders_free(&owner->holders);
+    referrers_free(&owner->referrers);
 }
 
 static err_t read_owner(struct fs *fs, uint64_t id, struct owner *owner)
@@ -120,7 +120,7 @@ static err_t read_owner(struct fs *fs, uint64_t id, struct owner *owner)
     owner_free(owner);
     TRY(record_read(fs, id, &value));
     owner->value = value;
-    const err_t err = holders_add_all(fs, value, &owner->holders);
+    const err_t err = referrers_add_all(fs, value, &owner->referrers);
     if (err)
         owner_free(owner);
     return err;
@@ -137,8 +137,8 @@ static err_t judge_chunk(struct fs *fs, const struct chunk_header *chunk, struct
     if (!owner->value || owner->value->id != chunk->inode)
         TRY(read_owner(fs, chunk->inode, owner));
     ASSERT(owner->value->id == chunk->inode);
-    const err_t err = holders_have(fs, &owner->holders, chunk, &is_held);
-    if (err || is_held) /* a holder's snapshot may just have gone, and a missing chunk is then no damage */
+    const err_t err = referrers_have(fs, &owner->referrers, chunk, &is_held);
+    if (err || is_held) /* a referrer's snapshot may just have gone, and a missing chunk is then no damage */
         return snapshot_epochs == fs->roster->snapshots.epochs ? err : E_BUSY;
     if (inode_decode(owner->value, &inode) == E_GONE) {
         *is_garbage = true;

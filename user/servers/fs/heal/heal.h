@@ -16,7 +16,7 @@ void find_open_inodes(struct fs *fs, struct slice inodes, struct array *open);
 /* The inode of the last chunk. */
 struct owner {
     struct value *value;
-    struct array holders;    /* see files/history/holders.h */
+    struct array referrers;  /* see files/history/referrers.h */
     bool has_no_kept_states; /* of earlier states */
 };
 

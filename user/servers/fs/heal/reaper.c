@@ -4,7 +4,7 @@
  *   - A chunk stays if a version of its inode has it, and waits while a kept state may have it.
  *   - An inode without links stays while a node that holds its lease may have it open, and is checked again later.
  *   - A transaction's record is deleted only after its intents have been replaced. */
-#include "files/history/holders.h"
+#include "files/history/referrers.h"
 #include "files/names/links.h"
 #include "heal/heal.h"
 #include "mappings/kept_states.h"
@@ -77,7 +77,7 @@ static err_t delete_group(struct fs *fs, struct slice group, struct array *left)
         if (outcome)
             array_add(left, SLICE_OF(items[i]));
         else if (swap && (inode.fields.level || swap->result->versions.bytes))
-            holders_delete_contents(fs, &inode, swap->result);
+            referrers_delete_contents(fs, &inode, swap->result);
         else
             array_add(&chunks, inode.roots);
         if (!outcome)
@@ -157,7 +157,7 @@ static void reap_batch(struct fs *fs, struct slice batch, struct array *still_op
         else if (garbage->kind == GARBAGE_TRANSACTION)
             array_add(&transactions, SLICE_OF(garbage->id));
         else if (garbage->kind == GARBAGE_CHUNKS && garbage->detail)
-            (void)holders_delete_rest(
+            (void)referrers_delete_rest(
                 fs, &(struct array){0},
                 (struct subtrees){.ids = SLICE_OF(garbage->id), .level = (uint32_t)garbage->detail});
         else if (garbage->kind == GARBAGE_CHUNKS)
@@ -191,23 +191,23 @@ static void reap_batch(struct fs *fs, struct slice batch, struct array *still_op
 /* No later state has these chunks, so only the version before the commit counts. */
 static void reap_shared(struct fs *fs, struct slice queue)
 {
-    struct array holders = {0};
+    struct array referrers = {0};
     struct shared_garbage read = {0};
     err_t err = E_OK;
     EACH (const struct shared_garbage, s, queue) {
         const struct subtrees tree = {SLICE_OF(s->chunk.id), s->chunk.level, s->chunk.index, s->chunk.is_shallow};
-        if (err != E_IO && (err || s->inode != read.inode || s->stamp != read.stamp)) {
+        if (err != E_IO && (err || s->inode != read.inode || s->birth_epoch != read.birth_epoch)) {
             read = *s;
-            holders_free(&holders);
-            err = holders_add_around(fs, s->inode, s->stamp, EARLIER, &holders);
+            referrers_free(&referrers);
+            err = referrers_add_around(fs, s->inode, s->birth_epoch, EARLIER, &referrers);
         }
         if (!err)
-            err = holders_delete_rest(fs, &holders, tree);
+            err = referrers_delete_rest(fs, &referrers, tree);
         fs->reaper->finished++;
         host_wake(&fs->reaper->progress);
     }
     leave_to_audits(fs, err);
-    holders_free(&holders);
+    referrers_free(&referrers);
 }
 
 static void find_kept_inodes(struct fs *fs, struct slice shared, struct array *staying)

@@ -224,7 +224,7 @@ err_t refetch(struct drive *drive)
     err_t err = E_OK;
     for (uint32_t i = 0; i < state.doubt_count && !err; i++)
         err = refetch_range(&s, state.doubts[i], doubts_raised);
-    sweep_ask(&s, RPC_COMMIT, 0, NO_BYTES, NULL);
+    sweep_ask(&s, RPC_SYNC, 0, NO_BYTES, NULL);
     if (err == E_AGAIN)
         return err;
     if (!store->state.doubt_count)

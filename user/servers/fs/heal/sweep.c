@@ -3,12 +3,12 @@
  * 1. `swept_epoch` says that all the store holds is on a quorum of that epoch's target. The store closes the earlier
  *    epochs before the last pass, so nothing can arrive from them behind it. A store in doubt has not swept.
  * 2. A full pass visits everything. Repair needs one only when the roster's members change. Its position is saved,
- *    up to the first object that it could not complete. round.c remembers the rest.
+ *    up to the first object that it could not complete. lap.c remembers the rest.
  * 3. Otherwise the store catches up: it compares the records that changed since all replicas last had everything.
  *    Every acknowledged change is on a majority, so one of those stores finds what a replica missed. */
 #include "heal/sweep.h"
 #include "heal/catch_up.h"
-#include "heal/round.h"
+#include "heal/lap.h"
 #include "store/drives.h"
 #include "store/upkeep.h"
 
@@ -21,7 +21,7 @@ struct schedule {
     uint64_t repair_at, retry_delay, follow_at;
     uint64_t followed_stamp; /* durable at the last catch-up in the background */
     uint64_t repair_visited; /* up to the saved position */
-    struct round round;
+    struct lap lap;
     struct catch_up catch_up;
     struct audit audit;
     uint64_t noted_store;
@@ -66,7 +66,7 @@ static err_t load_notes(struct schedule *plan, const struct sweep *s)
     return E_OK;
 }
 
-/* True if the store has committed new ones. */
+/* True if the store has synced new ones. */
 static bool save_notes(struct schedule *plan)
 {
     struct pass_notes notes = {.version = NOTES_VERSION, .repair_visited = plan->repair_visited};
@@ -87,7 +87,7 @@ static err_t check_progress(const struct sweep *s)
     return sweep_check_epoch(s);
 }
 
-/* The store saves its state with its next commit. A store that was mounted anew may have other records. */
+/* The store saves its state with its next sync. A store that was mounted anew may have other records. */
 static void save(const struct sweep *s, struct sweep_state state, uint32_t doubts_raised)
 {
     struct store *store = s->drive->replica.store;
@@ -101,21 +101,21 @@ static err_t run_full_pass(struct schedule *plan, struct sweep *s, struct sweep_
     struct drive *drive = s->drive;
     const uint32_t doubts_raised = drive->replica.store->doubts_raised;
     const uint64_t saved_visited = state->pass || state->after ? plan->repair_visited : 0;
-    struct pace pace = pace_from(round_resume(&plan->round, s, state) ? plan->round.visited : saved_visited);
-    plan->round.visited = pace.visited;
+    struct pace pace = pace_from(lap_resume(&plan->lap, s, state) ? plan->lap.visited : saved_visited);
+    plan->lap.visited = pace.visited;
     for (uint64_t save_at = host_now() + SAVE_INTERVAL; state->pass < PASSES;) {
         drive->sweep.is_leading = state->pass <= LEADING_CHUNKS;
         if (state->pass == OTHER_CHUNKS && !state->after && roster_changing(fs->roster))
             pass_await_leaders(s);
         TRY(pass_advance(s, state, &pace));
-        round_advance(&plan->round, s, state);
-        plan->round.visited = pace.visited;
+        lap_advance(&plan->lap, s, state);
+        plan->lap.visited = pace.visited;
         TRY(check_progress(s));
         save(s, *state, doubts_raised);
         if (!s->incomplete)
             plan->repair_visited = pace.visited;
         if (host_now() >= save_at || state->pass == PASSES) {
-            TRY(save_notes(plan) ? E_OK : sweep_ask(s, RPC_COMMIT, 0, NO_BYTES, NULL));
+            TRY(save_notes(plan) ? E_OK : sweep_ask(s, RPC_SYNC, 0, NO_BYTES, NULL));
             save_at = host_now() + SAVE_INTERVAL;
         }
     }
@@ -152,7 +152,7 @@ static err_t repair_store(struct schedule *plan, struct sweep *s)
     uint32_t doubts_raised = store->doubts_raised;
     if (store->state.sweep.members != members_digest(fs->roster) || drive->sweep.wants_full) {
         store->state.sweep = (struct sweep_state){members_digest(fs->roster), .clean = store->durable_stamp};
-        plan->round.store = plan->catch_up.store = 0;
+        plan->lap.store = plan->catch_up.store = 0;
     }
     drive->sweep.wants_full = false;
     struct sweep_state state = store->state.sweep;

@@ -1,21 +1,21 @@
 /* Shared mappings. A mapped file has one cache of pages on a node, which faults fill. Writes on this node go into its
- * pages as well, and reads see its stores. What other nodes commit arrives within a second, and
+ * pages as well, and reads see its mapped writes. What other nodes commit arrives within a second, and
  * at once with a lock or a sync.
  *
- * 1. A page is pinned from before its first store until all its stores are committed. Its block is in file->blocks for
- *    that time, where commits, stat, quotas and locks find it.
+ * 1. A page is pinned from before its first mapped write until all its mapped writes are committed. Its block is in
+ *    file->blocks for that time, where commits, stat, quotas and locks find it.
  * 2. A block is admitted like a write before its first page is pinned, and holds its quota and its space until the
- *    last one is unpinned. A store that is refused does not happen.
- * 3. The baseline has exactly the pinned pages, without the uncommitted stores. Only bytes that differ from the
- *    baseline are committed, so stores do not undo what another node wrote to the same page.
+ *    last one is unpinned. A mapped write that is refused does not happen.
+ * 3. The baseline has exactly the pinned pages, without the uncommitted mapped writes. Only bytes that differ from the
+ *    baseline are committed, so mapped writes do not undo what another node wrote to the same page.
  * 4. The baseline changes only after a commit succeeds, so a failed one loses nothing, and the next sync repeats it.
  *    The server itself repeats only a commit that lacked space: after any other failure, the writer may have a
- *    successor. If the commit may have taken effect, its bytes are *uncertain*: they count as stores even if they equal
- *    the baseline.
- * 5. Stores are dropped if their lock was lost, if they could undo a successor's work, or if no program maps the file
- *    any more and they cannot be committed. That counts in file->failures.
- * 6. A mapping outlasts its server unless it had uncommitted stores or its file was locked. The notes show both in time
- *    for a crash at any moment. */
+ *    successor. If the commit may have taken effect, its bytes are *uncertain*: they count as mapped writes even if
+ *    they equal the baseline.
+ * 5. Mapped writes are dropped if their lock was lost, if they could undo a successor's work, or if no program maps the
+ *    file any more and they cannot be committed. That counts in file->failures.
+ * 6. A mapping outlasts its server unless it had uncommitted mapped writes or its file was locked. The notes show both
+ *    in time for a crash at any moment. */
 #include "mappings/mapped.h"
 #include "files/accounts/reservations.h"
 #include "files/history/frozen.h"
@@ -54,9 +54,9 @@ void mapping_note(const struct file *file, bool is_committing)
     struct mapping_notes notes = {.low = m->low,
                                   .high = m->high,
                                   .origin = m->origin,
-                                  .has_stores = m->has_stores,
+                                  .is_writable = m->is_writable,
                                   .is_limited = m->is_limited,
-                                  .has_marked_stores = is_committing || m->failure};
+                                  .has_marked_dirty = is_committing || m->failure};
     EACH (const struct range_lock, own, file->locks) {
         notes.is_locked |= own->owner != FS_LOCK_MAPPING;
     }
@@ -95,14 +95,15 @@ static void put(struct host_pages *pages, uint64_t offset, struct slice data)
     ASSERT(is_present);
 }
 
-static bool is_stored(const struct page_pair *pair, size_t i)
+static bool is_dirty(const struct page_pair *pair, size_t i)
 {
     const size_t at = pair->start + i;
     return pair->page[i] != pair->baseline[i] || (pair->uncertain && pair->uncertain[at / 8] >> at % 8 & 1);
 }
 
-/* Returns the first byte from `at` on that is no store. It passes whole words in which every byte has changed. */
-static size_t end_of_stores(const struct page_pair *pair, size_t at, size_t bytes)
+/* Returns the first byte from `at` on that is no mapped write. It passes whole words in which every byte has
+ * changed. */
+static size_t end_of_dirty(const struct page_pair *pair, size_t at, size_t bytes)
 {
     const uint64_t ones = UINT64_MAX / UINT8_MAX;
     for (uint64_t now, before; at + sizeof now <= bytes; at += sizeof now) {
@@ -113,7 +114,7 @@ static size_t end_of_stores(const struct page_pair *pair, size_t at, size_t byte
         if (has_equal_byte)
             break;
     }
-    while (at < bytes && is_stored(pair, at))
+    while (at < bytes && is_dirty(pair, at))
         at++;
     return at;
 }
@@ -124,14 +125,14 @@ static void clear_uncertain(struct block *block, uint64_t offset, size_t bytes)
         block->uncertain[at / 8] &= (uint8_t) ~(1u << at % 8);
 }
 
-static void forget_stores(struct block *block)
+static void forget_dirty(struct block *block)
 {
     block->stored = 0;
     release(block->uncertain);
     block->uncertain = NULL;
 }
 
-/* Reads a part of a pinned page. Returns whether it has uncommitted stores. */
+/* Reads a part of a pinned page. Returns whether it has uncommitted mapped writes. */
 static bool get_pair(const struct file *file, uint64_t offset, size_t bytes, struct page_pair *pair)
 {
     get(file->mapping->cache, offset, pair->page, bytes);
@@ -139,7 +140,7 @@ static bool get_pair(const struct file *file, uint64_t offset, size_t bytes, str
     pair->uncertain = blocks_find(file, offset / CHUNK_BYTES)->uncertain;
     pair->start = offset % CHUNK_BYTES;
     for (size_t i = 0; pair->uncertain && i < bytes; i++)
-        if (is_stored(pair, i))
+        if (is_dirty(pair, i))
             return true;
     return memcmp(pair->page, pair->baseline, bytes) != 0;
 }
@@ -169,7 +170,7 @@ static void forget_pages_from(struct file *file, uint64_t offset)
         }
         block->stored &= block->pinned;
         if (!block->stored)
-            forget_stores(block);
+            forget_dirty(block);
     }
     blocks_prune(file);
 }
@@ -205,7 +206,7 @@ static err_t update_page(struct file *file, uint64_t offset)
     if (memcmp(old.baseline, now, bytes) == 0)
         return E_OK;
     for (size_t first = 0, end; first < bytes; first = end + 1) {
-        for (end = first; end < bytes && old.baseline[end] != now[end] && !is_stored(&old, end);)
+        for (end = first; end < bytes && old.baseline[end] != now[end] && !is_dirty(&old, end);)
             end++;
         if (end > first)
             put(m->cache, offset + first, (struct slice){now + first, end - first});
@@ -230,11 +231,12 @@ static uint64_t mappable_bytes(const struct file *file)
     return smaller(file_size(file, &file->inode), MEMORY_BYTES_BOUND);
 }
 
-/* A truncation that arrives from elsewhere may be older than the stores that it cuts off, so their writers are told. */
+/* A truncation that arrives from elsewhere may be older than the mapped writes that it cuts off, so their writers are
+ * told. */
 static err_t follow_size(struct file *file)
 {
     const uint64_t bytes = mappable_bytes(file);
-    if (bytes < file->mapping->bytes && mapping_has_stores_in(file, bytes, UINT64_MAX)) {
+    if (bytes < file->mapping->bytes && mapping_is_dirty_in(file, bytes, UINT64_MAX)) {
         file->failures++;
         file->last_failure = E_IO;
         host_log_error(file->fs, "stores to a mapped file were lost: they lay beyond its new end");
@@ -288,8 +290,8 @@ void mapping_resized(struct file *file, bool is_truncation)
 
 /* ---- from the cache to the file ---- */
 
-/* What was read may be newer than the cache, so only the stores are laid over it. */
-void mapping_add_stores(const struct file *file, uint64_t offset, uint8_t *to, size_t bytes)
+/* What was read may be newer than the cache, so only the mapped writes are laid over it. */
+void mapping_add_dirty(const struct file *file, uint64_t offset, uint8_t *to, size_t bytes)
 {
     const struct mapping *m = file->mapping;
     if (!file->counts.pinned)
@@ -300,12 +302,12 @@ void mapping_add_stores(const struct file *file, uint64_t offset, uint8_t *to, s
         if (!is_pinned(file, at) || !get_pair(file, at, part, &pair))
             continue;
         for (size_t i = 0; i < part; i++)
-            if (is_stored(&pair, i))
+            if (is_dirty(&pair, i))
                 to[at - offset + i] = pair.page[i];
     }
 }
 
-bool mapping_has_stores_in(const struct file *file, uint64_t first, uint64_t last)
+bool mapping_is_dirty_in(const struct file *file, uint64_t first, uint64_t last)
 {
     struct page_pair pair;
     EACH (const struct block, block, file->blocks) {
@@ -318,7 +320,7 @@ bool mapping_has_stores_in(const struct file *file, uint64_t first, uint64_t las
     return false;
 }
 
-bool mapping_mark_stores(struct file *file)
+bool mapping_mark_dirty(struct file *file)
 {
     for (uint64_t at = 0, end; host_pages_take_dirty(file->mapping->cache, &at, &end);) {
         for (; at < end; at += PAGE_BYTES) {
@@ -334,7 +336,7 @@ bool mapping_mark_stores(struct file *file)
     return false;
 }
 
-void mapping_drop_stores(struct file *file, err_t cause)
+void mapping_drop_dirty(struct file *file, err_t cause)
 {
     struct mapping *m = file->mapping;
     struct page_pair pair;
@@ -343,7 +345,7 @@ void mapping_drop_stores(struct file *file, err_t cause)
             if (get_pair(file, at, rest_of_page(m, at), &pair))
                 put(m->cache, at, (struct slice){pair.baseline, rest_of_page(m, at)});
         }
-        forget_stores(block);
+        forget_dirty(block);
     }
     m->failure = E_OK;
     m->is_unlocked = false;
@@ -352,9 +354,9 @@ void mapping_drop_stores(struct file *file, err_t cause)
     host_log_error(file->fs, "stores to a mapped file were lost: they could not be committed");
 }
 
-struct store_basis mapping_basis_now(const struct file *file)
+struct write_basis mapping_basis_now(const struct file *file)
 {
-    return (struct store_basis){file->fs->lease->generation, file->foreign_edits};
+    return (struct write_basis){file->fs->lease->tenure, file->foreign_edits};
 }
 
 static bool is_locked_elsewhere(const struct file *file)
@@ -366,13 +368,13 @@ static bool is_locked_elsewhere(const struct file *file)
     return false;
 }
 
-/* Stores that have outlived their lease, their lock or their programs must not overwrite what another node has written
- * since. The next holder of the lock, and the next attempt of a task that ended with the lease, also rely on what they
- * have only read. */
+/* Mapped writes that have outlived their lease, their lock or their programs must not overwrite what another node has
+ * written since. The next holder of the lock, and the next attempt of a task that ended with the lease, also rely on
+ * what they have only read. */
 bool mapping_has_successor(const struct file *file)
 {
     const struct mapping *m = file->mapping;
-    if (m->basis.lease != file->fs->lease->generation &&
+    if (m->basis.lease != file->fs->lease->tenure &&
         (m->basis.foreign_edits != file->foreign_edits || !host_pages_are_mapped(m->cache)))
         return true;
     const bool is_changed = m->failure && m->failed_at != file->foreign_edits;
@@ -386,8 +388,8 @@ bool mapping_yield(struct file *file)
     struct mapping *m = file->mapping;
     if (!mapping_has_successor(file))
         return false;
-    if (m->failure || mapping_has_stores_in(file, 0, UINT64_MAX))
-        mapping_drop_stores(file, m->failure ? m->failure : E_IO);
+    if (m->failure || mapping_is_dirty_in(file, 0, UINT64_MAX))
+        mapping_drop_dirty(file, m->failure ? m->failure : E_IO);
     m->basis = mapping_basis_now(file);
     return true;
 }
@@ -399,7 +401,7 @@ err_t mapping_refresh(struct file *file)
     return mapping_catch_up(file);
 }
 
-void mapping_buffer_stores(struct file *file, struct block *block)
+void mapping_buffer_dirty(struct file *file, struct block *block)
 {
     struct page_pair pair;
     EACH_PAGE (at, block, block->stored) {
@@ -407,15 +409,15 @@ void mapping_buffer_stores(struct file *file, struct block *block)
         if (!get_pair(file, at, bytes, &pair))
             continue;
         for (size_t first = 0, end; first < bytes; first = end + 1) {
-            end = is_stored(&pair, first) ? end_of_stores(&pair, first, bytes) : first;
+            end = is_dirty(&pair, first) ? end_of_dirty(&pair, first, bytes) : first;
             if (end > first)
                 block_fill(file, block, at + first, (struct slice){pair.page + first, end - first});
         }
     }
 }
 
-/* The pages may have newer stores by now, so the baseline takes the bytes from the block. */
-void mapping_end_stores(struct file *file, struct block *block)
+/* The pages may have newer mapped writes by now, so the baseline takes the bytes from the block. */
+void mapping_end_dirty(struct file *file, struct block *block)
 {
     const struct mapping *m = file->mapping;
     uint8_t baseline[PAGE_BYTES];
@@ -424,7 +426,7 @@ void mapping_end_stores(struct file *file, struct block *block)
         block_overlay(block, at % CHUNK_BYTES, baseline, PAGE_BYTES);
         put(m->baseline, at, SLICE_OF(baseline));
     }
-    forget_stores(block);
+    forget_dirty(block);
 }
 
 void mapping_mark_uncertain(struct block *block)
@@ -450,8 +452,8 @@ static void unpin_clean_pages(struct file *file)
     blocks_prune(file);
 }
 
-/* Until the cache has caught up, a store that repeats a lost write changes nothing, and goes with it. A fault prevents
- * that. For pages that must stay pinned, the writers are told once more. */
+/* Until the cache has caught up, a mapped write that repeats a lost write changes nothing, and goes with it. A fault
+ * prevents that. For pages that must stay pinned, the writers are told once more. */
 void mapping_lose_writes(struct file *file)
 {
     if (!file->counts.pinned)
@@ -460,13 +462,13 @@ void mapping_lose_writes(struct file *file)
     file->mapping->pins_lost_writes |= file->counts.pinned > 0;
 }
 
-/* Commits the stores, and unpins the pages that have got no new ones. */
+/* Commits the mapped writes, and unpins the pages that have got no new ones. */
 static err_t clean(struct file *file)
 {
     struct mapping *m = file->mapping;
     err_t err = E_OK;
     if (file->counts.pinned)
-        err = mapping_commit_stores(file);
+        err = mapping_commit_dirty(file);
     m->cleaned_at = host_now();
     TRY(err);
     m->failure = E_OK;
@@ -479,9 +481,9 @@ static err_t clean(struct file *file)
 static void clean_if_due(struct file *file)
 {
     struct mapping *m = file->mapping;
-    if (m->period_lease != file->fs->lease->generation)
+    if (m->period_lease != file->fs->lease->tenure)
         m->cleaned_at = host_now();
-    m->period_lease = file->fs->lease->generation;
+    m->period_lease = file->fs->lease->tenure;
     const bool is_old = host_now() > m->cleaned_at + MAPPING_COMMIT_PERIOD;
     const bool is_large = file->counts.pinned >= PINNED_BLOCKS_MAX ||
                           file->counts.pinned_pages * PAGE_BYTES >= host_pages_bytes_max() / PINNED_SHARE;
@@ -524,13 +526,13 @@ static err_t pin_page(struct file *file, struct block *block, uint64_t offset)
     return err;
 }
 
-/* A store that continues a run gets the rest of its block at once. */
+/* A mapped write that continues a run gets the rest of its block at once. */
 static err_t pin(struct file *file, uint64_t offset)
 {
     const struct mapping *m = file->mapping;
     struct block *block = blocks_find(file, offset / CHUNK_BYTES);
     if (!block || !block->pinned)
-        TRY(m->failure == E_FULL ? E_FULL : reservations_admit_store(file, offset, m->is_limited));
+        TRY(m->failure == E_FULL ? E_FULL : reservations_admit_fault(file, offset, m->is_limited));
     block = blocks_enter(file, offset / CHUNK_BYTES);
     const err_t err = pin_page(file, block, offset);
     bool continues = !err && offset && is_pinned(file, offset - PAGE_BYTES);
@@ -557,32 +559,32 @@ static err_t renew_claim(struct file *file)
     return E_OK;
 }
 
-static err_t try_fault(struct file *file, uint64_t offset, bool stores)
+static err_t try_fault(struct file *file, uint64_t offset, bool writes)
 {
-    if (stores && file->mapping->needs_claim)
+    if (writes && file->mapping->needs_claim)
         TRY(renew_claim(file));
     TRY(mapping_catch_up(file));
     if (offset >= file->mapping->bytes)
         return E_RANGE;
-    if (stores)
+    if (writes)
         return pin(file, offset);
     if (host_pages_read(file->mapping->cache, offset, &(uint8_t){0}, 1))
         return E_OK;
     return supply_block(file, offset);
 }
 
-/* Cleaning frees the space that pinned blocks hold. It must have committed something, or an instruction that stores to
+/* Cleaning frees the space that pinned blocks hold. It must have committed something, or an instruction that writes to
  * two blocks could pin them alternately forever. */
-static err_t serve_fault(struct file *file, uint64_t offset, bool stores)
+static err_t serve_fault(struct file *file, uint64_t offset, bool writes)
 {
     struct mapping *m = file->mapping;
     clean_if_due(file); /* a stream of faults keeps tend_task away */
     const uint32_t edits = m->cleaned_edits;
-    err_t err = try_fault(file, offset, stores);
+    err_t err = try_fault(file, offset, writes);
     if (err == E_FULL && clean(file) == E_OK && file->edits != edits)
-        err = try_fault(file, offset, stores);
+        err = try_fault(file, offset, writes);
     if ((err == E_FULL || err == E_QUOTA) && journal_give_way(file->fs, m->origin.writer))
-        err = try_fault(file, offset, stores);
+        err = try_fault(file, offset, writes);
     if ((err == E_FULL || err == E_QUOTA) && !m->has_refused) {
         m->has_refused = true;
         host_log_error(file->fs, "a store to a mapped file raises SIGBUS: %s",
@@ -593,14 +595,14 @@ static err_t serve_fault(struct file *file, uint64_t offset, bool stores)
     return err;
 }
 
-err_t mapping_fault(struct file *file, uint64_t offset, bool stores)
+err_t mapping_fault(struct file *file, uint64_t offset, bool writes)
 {
     ASSERT(offset % PAGE_BYTES == 0);
     file->refs++;
     mutex_lock(&file->mutex);
     err_t err = E_GONE;
     if (file->mapping)
-        err = serve_fault(file, offset, stores);
+        err = serve_fault(file, offset, writes);
     mutex_unlock(&file->mutex);
     file_put(file);
     return err;
@@ -637,7 +639,7 @@ static void tend(struct file *file)
     if (awaits_space(file))
         return;
     if (err)
-        mapping_drop_stores(file, err);
+        mapping_drop_dirty(file, err);
     destroy(file);
 }
 
@@ -650,7 +652,7 @@ static void tend_if_idle(struct file *file, void *unused)
     mutex_unlock(&file->mutex);
 }
 
-/* The stores of a file can take long to commit, and must not delay write_back_task. */
+/* The mapped writes of a file can take long to commit, and must not delay write_back_task. */
 static void tend_task(struct fs *fs, void *unused)
 {
     while (fs->mappings->count) {
@@ -660,7 +662,7 @@ static void tend_task(struct fs *fs, void *unused)
     fs->mappings->is_tending = false;
 }
 
-/* The replicas may take long to answer, so the mutex is taken only afterwards. After a failure, the next round tries
+/* The replicas may take long to answer, so the mutex is taken only afterwards. After a failure, the next period tries
  * again. */
 static void follow(struct file *file, void *unused)
 {
@@ -701,7 +703,7 @@ static err_t attach(struct file *file, struct mapping m)
         return err;
     }
     m.cleaned_at = host_now();
-    m.period_lease = fs->lease->generation;
+    m.period_lease = fs->lease->tenure;
     m.basis = mapping_basis_now(file);
     m.cleaned_edits = file->edits;
     file->mapping = memcpy(allocate(sizeof m), &m, sizeof m);
@@ -736,19 +738,19 @@ err_t mapping_resume(struct file *file, struct host_pages *cache, const struct m
                                          .low = notes->low,
                                          .high = notes->high,
                                          .origin = notes->origin,
-                                         .has_stores = notes->has_stores,
+                                         .is_writable = notes->is_writable,
                                          .is_limited = notes->is_limited,
-                                         .needs_claim = notes->has_stores});
+                                         .needs_claim = notes->is_writable});
 }
 
-/* Nothing tells which program has stored a byte, so no task that shares the stores can be undone. */
+/* Nothing tells which program has written a byte, so no task that shares the mapped writes can be undone. */
 static err_t set_origin(struct file *file, struct origin origin, bool is_shared)
 {
     const char *const deed = "mapped a file in /data that another program stores to";
     struct mapping *m = file->mapping;
     const struct writer before = m->origin.writer;
-    if (m->has_stores && memcmp(&before, &origin.writer, sizeof before) != 0) {
-        TRY(mapping_commit_stores(file));
+    if (m->is_writable && memcmp(&before, &origin.writer, sizeof before) != 0) {
+        TRY(mapping_commit_dirty(file));
         if (is_shared && before.task != origin.writer.task) {
             const err_t err = journal_abandon_for(file->fs, before, deed);
             TRY(err == E_STALE_FENCE ? E_OK : err);
@@ -766,13 +768,13 @@ err_t mapping_open(const struct opener *o, const struct mapping_request *request
     TRY(file->mapping ? mapping_refresh(file) : create(file));
     struct mapping *m = file->mapping;
     const bool is_used = host_pages_are_mapped(m->cache);
-    if (request->stores)
+    if (request->writes)
         TRY(set_origin(file, request->origin, is_used && !request->is_alone));
-    if (request->stores || (o->flags & OPEN_WRITE && !m->has_stores))
+    if (request->writes || (o->flags & OPEN_WRITE && !m->is_writable))
         m->is_limited = o->is_limited;
     m->low = is_used ? smaller(request->low, m->low) : request->low;
     m->high = is_used ? larger(request->high, m->high) : request->high;
-    m->has_stores |= request->stores;
+    m->is_writable |= request->writes;
     mapping_note(file, false);
     return E_OK;
 }

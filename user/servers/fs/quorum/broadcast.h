@@ -3,9 +3,9 @@
  *
  * A question has *items*, and an answer repeats those that apply, in their order. In a small cluster the asker calls
  * each server. In a large one, the *merger*, which is a server of the roster, joins the questions that precede
- * deletions into *rounds*. A *forwarder* passes a question to a group of servers, and joins their answers (relay.c).
+ * deletions into *polls*. A *forwarder* passes a question to a group of servers, and joins their answers (relay.c).
  *
- * 1. A round has only the questions that arrived before it began. So each server answers after the unlink or the commit
+ * 1. A poll has only the questions that arrived before it began. So each server answers after the unlink or the commit
  *    that a question covers. No answer is kept for a later question.
  * 2. A merger or a forwarder names the servers that have answered. The asker calls all others itself, so a lost relay
  *    costs only time. If a link is cut, it then has a few other servers forward the question *around* that link.
@@ -18,7 +18,7 @@
 
 #define GROUP_NODES    32u    /* consecutive numbers, so that the forwarders and their connections stay the same */
 #define RELAY_PATIENCE SECOND /* of a merger or a forwarder, for one server */
-#define ROUND_INTERVAL (300 * MILLISECOND) /* between rounds, unless they are full */
+#define POLL_INTERVAL  (300 * MILLISECOND) /* between polls, unless they are full */
 
 /* The body of RPC_MERGE and RPC_FORWARD, followed by the items. `epoch` and `object` are those of the question. The
  * reply has the set of the servers that have answered, and then the items that any of them has repeated. */
@@ -38,9 +38,9 @@ struct broadcast {
 
 struct relay {
     struct queue to_merge;
-    uint32_t forwards, rounds; /* tasks */
-    bool is_round_open;        /* the newest round has yet to take its questions */
-    uint64_t next_round_at;
+    uint32_t forwards, polls; /* tasks */
+    bool is_poll_open;        /* the newest poll has yet to take its questions */
+    uint64_t next_poll_at;
 };
 
 /* Blocks. Adds the items that any server repeats to `found`. `silent` gets the servers that have not answered. */

@@ -39,7 +39,7 @@ void reaper_add_shared(struct fs *fs, const struct shared_garbage *shared)
 
 void reaper_add_superseded(struct fs *fs, const struct value *written, struct superseded chunk, bool may_be_kept)
 {
-    const struct shared_garbage shared = {written->id, written->stamp, written->versions.bytes > 0,
+    const struct shared_garbage shared = {written->id, written->birth_epoch, written->versions.bytes > 0,
                                           may_be_kept ? written->history.version : 0, chunk};
     if (shared.has_versions || may_be_kept)
         reaper_add_shared(fs, &shared);

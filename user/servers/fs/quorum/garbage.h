@@ -30,7 +30,7 @@ struct superseded {
 
 struct shared_garbage {
     uint64_t inode;
-    uint32_t stamp; /* of the commit */
+    uint32_t birth_epoch; /* of the commit */
     bool has_versions;
     uint64_t kept_below; /* the version after the commit; 0: no kept state has the chunk */
     struct superseded chunk;

@@ -1,7 +1,7 @@
 /* This file keeps a node from changing files after the cluster has given its tasks and locks to another node.
  *
  * The server holds a cluster lock that stands for the node's *lease*. To *confirm* the lease is to learn, by a
- * linearizable read, that this grant of the lock is still the newest. The *generation* is a local number for one
+ * linearizable read, that this grant of the lock is still the newest. The *tenure* is a local number for one
  * unbroken period of the lease. An *epoch* is a version of the roster, and a store that has saved one rejects requests
  * of earlier ones. A *successor* is a node that takes over the work.
  *
@@ -9,7 +9,7 @@
  *    epoch that was current before its read, and ends with the grant.
  * 2. A successor begins a new epoch before it acts, so the old holder must confirm again, and fails. lease.h says
  *    what protects a successor that begins none.
- * 3. The generation rises when the lease is lost. A change that began in an earlier generation is never proposed.
+ * 3. The tenure rises when the lease is lost. A change that began in an earlier tenure is never proposed.
  * 4. While the lock table is too full to grant the lock, the lease is *unavailable*. The refusal then counts as a
  *    confirmation, so that /data stays writable. The server cannot learn whether it has lost such a lease, so it
  *    assumes that at each new epoch, and when the lock service does not answer. A successor that begins no epoch is
@@ -31,7 +31,7 @@ static void note_loss(struct fs *fs, uint64_t fence)
         return;
     fs->lease->grant.fence = 0;
     fs->lease->epoch = 0;
-    fs->lease->generation++;
+    fs->lease->tenure++;
 }
 
 void lease_end_if_unavailable(struct fs *fs)
@@ -39,11 +39,11 @@ void lease_end_if_unavailable(struct fs *fs)
     if (!fs->lease->unavailable)
         return;
     fs->lease->unavailable = false;
-    fs->lease->generation++;
+    fs->lease->tenure++;
     host_wake(&fs->lease->changed);
 }
 
-/* A grant continues the generation of an unavailable lease only if no epoch has begun unnoticed. */
+/* A grant continues the tenure of an unavailable lease only if no epoch has begun unnoticed. */
 static err_t request_lock(struct fs *fs, struct grant *grant)
 {
     const uint32_t epoch = fs->roster->epoch;
@@ -80,19 +80,19 @@ void lease_task(struct fs *fs, void *unused)
     }
 }
 
-bool lease_is_confirmed(const struct fs *fs, uint32_t generation)
+bool lease_is_confirmed(const struct fs *fs, uint32_t tenure)
 {
-    return generation == fs->lease->generation && (fs->lease->unavailable || fs->lease->epoch == fs->roster->epoch);
+    return tenure == fs->lease->tenure && (fs->lease->unavailable || fs->lease->epoch == fs->roster->epoch);
 }
 
-err_t lease_confirm(struct fs *fs, uint32_t generation, uint64_t deadline)
+err_t lease_confirm(struct fs *fs, uint32_t tenure, uint64_t deadline)
 {
     struct retry retry = {.deadline = deadline};
-    while (generation == fs->lease->generation && retry_again(&retry)) {
+    while (tenure == fs->lease->tenure && retry_again(&retry)) {
         uint64_t held = fs->lease->grant.fence, newest;
         uint32_t epoch = fs->roster->epoch;
         if (fs->lease->unavailable) {
-            if (roster_refresh(fs) == E_OK && lease_is_confirmed(fs, generation))
+            if (roster_refresh(fs) == E_OK && lease_is_confirmed(fs, tenure))
                 return E_OK;
         } else if (!held) {
             host_wait(&fs->lease->changed, deadline);

@@ -11,17 +11,17 @@
 
 struct node_lease {
     struct grant grant;
-    bool unavailable;    /* the lock table is full; see rule 4 in lease.c */
-    uint32_t generation; /* rises when the lease is lost */
-    uint32_t epoch;      /* the lease was confirmed after this epoch began */
+    bool unavailable; /* the lock table is full; see rule 4 in lease.c */
+    uint32_t tenure;  /* rises when the lease is lost */
+    uint32_t epoch;   /* the lease was confirmed after this epoch began */
     struct event changed;
 };
 
 /* Holds the cluster lock that stands for this node's lease. */
 void lease_task(struct fs *fs, void *unused);
-/* Asks the lock service. E_IO: the lease of this generation has ended, or cannot be confirmed by the deadline. */
-err_t lease_confirm(struct fs *fs, uint32_t generation, uint64_t deadline);
-bool lease_is_confirmed(const struct fs *fs, uint32_t generation);
+/* Asks the lock service. E_IO: the lease of this tenure has ended, or cannot be confirmed by the deadline. */
+err_t lease_confirm(struct fs *fs, uint32_t tenure, uint64_t deadline);
+bool lease_is_confirmed(const struct fs *fs, uint32_t tenure);
 /* For each new epoch. A server without the lock must assume that its own successor has begun it. */
 void lease_end_if_unavailable(struct fs *fs);
 /* Asks the lock service, and removes the nodes that hold no lease. */

@@ -12,7 +12,7 @@ static err_t confirm_own_lease(struct fs *fs)
 {
     if (!fs->roster)
         return E_IO;
-    return lease_confirm(fs, fs->lease->generation, host_now() + CONFIRMATION_TIME);
+    return lease_confirm(fs, fs->lease->tenure, host_now() + CONFIRMATION_TIME);
 }
 
 /* Blocks. Returns whether the server has passed, or has served the call meanwhile. */

@@ -7,8 +7,8 @@
  *   - A program's change is sent only in an epoch in which the node's lease was confirmed.
  *   - A change that a snapshot has overtaken is first made impossible, like one that conflicts, and then begun anew.
  *     A joint change that any epoch has overtaken is made impossible too, and ends as a conflict.
- *   - A proposal that was outbid queues for its next round, unless its value may have been accepted. The history tells
- *     of that only until 16 other servers have written. */
+ *   - A proposal that was outbid queues for its next attempt, unless its value may have been accepted. The history
+ *     tells of that only until 16 other servers have written. */
 #include "quorum/register.h"
 #include "quorum/chunk.h"
 #include "quorum/garbage.h"
@@ -53,7 +53,7 @@ struct proposal {
     void *context;
     enum paxos_decision decision;
     struct value *chosen;
-    err_t err; /* E_AGAIN: it needs another round */
+    err_t err; /* E_AGAIN: it needs another attempt */
     struct claim claim;
     enum phase phase; /* whose requests are in flight */
     struct paxos_ballot ballot;
@@ -280,7 +280,7 @@ static err_t try_one_phase(struct proposal *p)
 }
 
 /* A prepare phase shares the flush of the batch's accepts. */
-static err_t begin_first_round(struct proposal *p)
+static err_t begin_first_attempt(struct proposal *p)
 {
     const err_t err = try_one_phase(p);
     if (err != E_AGAIN || p->only.epoch)
@@ -333,8 +333,8 @@ static void claim_all(struct fs *fs, struct proposal *batch, size_t count)
     }
 }
 
-/* Blocks. Returns whether a proposal needs another round. */
-static bool finish_round(struct proposal *batch, size_t count)
+/* Blocks. Returns whether a proposal needs another attempt. */
+static bool finish_attempt(struct proposal *batch, size_t count)
 {
     bool again = false;
     for (struct proposal *p = batch; p < batch + count; p++)
@@ -365,7 +365,7 @@ static void give_way(const struct proposal *p, bool has_quorum)
 }
 
 /* Blocks. To be outbid among a quorum is no reason to give up. */
-static bool await_next_round(struct proposal *batch, size_t count, struct retry *retry, struct queue_places *places)
+static bool await_next_attempt(struct proposal *batch, size_t count, struct retry *retry, struct queue_places *places)
 {
     bool is_contended = true;
     for (struct proposal *p = batch; p < batch + count; p++) {
@@ -393,8 +393,8 @@ static void propose(struct fs *fs, struct proposal *batch, size_t count, uint64_
     claim_all(fs, batch, count);
     for (p = batch; p < end; p++)
         if (!p->err)
-            p->err = begin_first_round(p);
-    while (finish_round(batch, count) && await_next_round(batch, count, &retry, &places))
+            p->err = begin_first_attempt(p);
+    while (finish_attempt(batch, count) && await_next_attempt(batch, count, &retry, &places))
         for (p = batch; p < end; p++)
             if (p->err == E_AGAIN) {
                 p->err = check_lease(p, false, retry.deadline);

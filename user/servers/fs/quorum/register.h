@@ -39,7 +39,7 @@ struct value {
     struct paxos_history history;
     struct slice encoded;
     uint32_t snapshot; /* not 0: it is frozen; see files/history/frozen.h */
-    uint32_t stamp;
+    uint32_t birth_epoch;
     struct slice versions; /* these two: see files/history/versions.c */
     struct slice stored;   /* the payload as the replicas have it */
     struct slice payload;  /* of an intent of this server's successful transaction, its outcome; see files/record.c */
@@ -48,7 +48,7 @@ struct value {
 /* The conditions of a change. */
 struct conditions {
     bool growth;    /* it fails with E_FULL when only the space reserved for deleting is left */
-    uint32_t lease; /* not 0: it fails with E_IO once the lease of this generation has ended */
+    uint32_t lease; /* not 0: it fails with E_IO once the lease of this tenure has ended */
     bool is_unseen; /* it changes nothing that a snapshot shows */
     bool has_cut;   /* it fails with E_CONFLICT unless `cut` is still the roster's */
     uint32_t cut;
@@ -122,7 +122,7 @@ err_t register_learn(struct fs *fs, uint64_t id, struct paxos_ballot ballot, str
 void register_keep(struct fs *fs, uint64_t id);
 void register_keep_leased(struct fs *fs, uint64_t id);  /* the same, until it changes */
 bool register_is_claimed(struct fs *fs, uint64_t id);   /* this server is proposing for it */
-bool register_lacks_quorum(struct fs *fs, uint64_t id); /* and its last round has found none */
+bool register_lacks_quorum(struct fs *fs, uint64_t id); /* and its last attempt has found none */
 
 err_t register_read(struct fs *fs, uint64_t id, struct value **value);
 /* Also makes sure that no change from before the epoch takes effect later. */

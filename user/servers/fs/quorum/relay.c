@@ -1,9 +1,9 @@
 /* Merges and forwards the questions of other servers. broadcast.h has the rules. */
 #include "quorum/broadcast.h"
 
-#define TASKS_MAX 64u /* that forward, and that run rounds */
+#define TASKS_MAX 64u /* that forward, and that run polls */
 
-static void start_round(struct fs *fs);
+static void start_poll(struct fs *fs);
 
 static struct relayed_question question_of(const struct envelope *request)
 {
@@ -45,56 +45,56 @@ static void forward_task(struct fs *fs, void *argument)
 }
 
 /* Takes the first waiting question, and those that fit with it. */
-static struct queue take_round(struct fs *fs, struct array *items, struct node_set *nodes)
+static struct queue take_poll(struct fs *fs, struct array *items, struct node_set *nodes)
 {
-    struct queue waiting = fs->relay->to_merge, round = {0};
+    struct queue waiting = fs->relay->to_merge, poll = {0};
     fs->relay->to_merge = (struct queue){0};
     for (struct envelope *request = queue_pop(&waiting); request; request = queue_pop(&waiting)) {
         const struct relayed_question question = question_of(request);
-        const bool fits = !round.first || (question.op == question_of(round.first).op &&
-                                           items->bytes + items_of(request).bytes <= CHUNK_BYTES);
-        queue_push(fits ? &round : &fs->relay->to_merge, request);
+        const bool fits = !poll.first || (question.op == question_of(poll.first).op &&
+                                          items->bytes + items_of(request).bytes <= CHUNK_BYTES);
+        queue_push(fits ? &poll : &fs->relay->to_merge, request);
         if (fits) {
             array_add(items, items_of(request));
             node_set_unite(nodes, &question.nodes);
         }
     }
-    return round;
+    return poll;
 }
 
-/* Rounds overlap, so that a silent server holds up no later one. */
-static void round_task(struct fs *fs, void *unused)
+/* Polls overlap, so that a silent server holds up no later one. */
+static void poll_task(struct fs *fs, void *unused)
 {
     struct array items = {0};
     struct node_set nodes = {0};
-    while (host_now() < fs->relay->next_round_at)
-        pause_for(fs->relay->next_round_at - host_now());
-    struct queue round = take_round(fs, &items, &nodes);
+    while (host_now() < fs->relay->next_poll_at)
+        pause_for(fs->relay->next_poll_at - host_now());
+    struct queue poll = take_poll(fs, &items, &nodes);
     if (!fs->relay->to_merge.first)
-        fs->relay->next_round_at = host_now() + ROUND_INTERVAL;
-    fs->relay->is_round_open = false;
-    start_round(fs);
-    struct broadcast b = broadcast_begin(fs, header_of(round.first), array_slice(&items), nodes);
+        fs->relay->next_poll_at = host_now() + POLL_INTERVAL;
+    fs->relay->is_poll_open = false;
+    start_poll(fs);
+    struct broadcast b = broadcast_begin(fs, header_of(poll.first), array_slice(&items), nodes);
     broadcast_through_forwarders(&b);
     broadcast_directly(&b, RELAY_PATIENCE);
-    for (struct slice rest = b.items; round.first;) {
-        const struct slice part = {rest.at, items_of(round.first).bytes};
-        answer(&b, queue_pop(&round), part);
+    for (struct slice rest = b.items; poll.first;) {
+        const struct slice part = {rest.at, items_of(poll.first).bytes};
+        answer(&b, queue_pop(&poll), part);
         rest = slice_from(rest, part.bytes);
     }
     broadcast_end(&b);
     array_free(&items);
-    fs->relay->rounds--;
-    start_round(fs);
+    fs->relay->polls--;
+    start_poll(fs);
 }
 
-static void start_round(struct fs *fs)
+static void start_poll(struct fs *fs)
 {
-    if (!fs->relay->to_merge.first || fs->relay->is_round_open || fs->relay->rounds == TASKS_MAX)
+    if (!fs->relay->to_merge.first || fs->relay->is_poll_open || fs->relay->polls == TASKS_MAX)
         return;
-    fs->relay->is_round_open = true;
-    fs->relay->rounds++;
-    host_spawn(fs, round_task, NULL);
+    fs->relay->is_poll_open = true;
+    fs->relay->polls++;
+    host_spawn(fs, poll_task, NULL);
 }
 
 static bool is_valid(const struct envelope *request)
@@ -118,7 +118,7 @@ void relay_serve(struct fs *fs, struct envelope *request)
         rpc_reply(fs, request, E_BUSY, NULL);
     } else if (merges) {
         queue_push(&fs->relay->to_merge, request);
-        start_round(fs);
+        start_poll(fs);
     } else {
         fs->relay->forwards++;
         host_spawn(fs, forward_task, request);

@@ -1,16 +1,16 @@
-/* The inodes that programs of this node watch. A task reads them in rounds, to find the changes of other nodes.
+/* The inodes that programs of this node watch. A task reads them in scans, to find the changes of other nodes.
  *
- * - The name space has the watches. Each round copies their masks, and forgets the inodes that have none.
+ * - The name space has the watches. Each scan copies their masks, and forgets the inodes that have none.
  * - A directory keeps the names that its watches know. After a change it is listed, and the differences are reported.
- *   That happens a round later, and skips names that this node has changed meanwhile: those have had their events.
+ *   That happens a scan later, and skips names that this node has changed meanwhile: those have had their events.
  * - Only the task frees an inode, and not while it has holds. */
 #include "files/history/frozen.h"
 #include "files/names/directory.h"
 #include "heal/heal.h"
 #include "server/name_space.h"
 
-#define ROUND_PAUSE    SECOND
-#define IDLE_FACTOR    9u /* a pause is at least so many times as long as the round before it */
+#define SCAN_PAUSE     SECOND
+#define IDLE_FACTOR    9u /* a pause is at least so many times as long as the scan before it */
 #define MEMORY_SHARE   8u /* names take at most this fraction of the server's memory */
 #define SCANS_OF_SPLIT 3u /* the inode of a split directory changes only once a second */
 
@@ -195,7 +195,7 @@ static void compare(struct watched *w, const struct inode *inode)
     w->first_link = link ? link->id : 0;
 }
 
-/* Blocks. A removal is reported a round after it was seen, as names are. */
+/* Blocks. A removal is reported a scan after it was seen, as names are. */
 static err_t read_again(struct watched *w)
 {
     struct inode inode;
@@ -236,7 +236,7 @@ static err_t refresh(struct watched *w, bool only_if_new)
     return err;
 }
 
-/* ---- rounds ---- */
+/* ---- scans ---- */
 
 static struct watched *enter(uint64_t inode)
 {
@@ -301,16 +301,16 @@ static uint64_t refresh_all(bool only_new)
         if (w && refresh(w, only_new) != E_OK)
             w->has_gap |= !w->is_known;
         else
-            worked += smaller(host_now() - start, ROUND_PAUSE);
+            worked += smaller(host_now() - start, SCAN_PAUSE);
     }
     array_free(&ids);
     return worked;
 }
 
-static void rounds_task(void *unused)
+static void scans_task(void *unused)
 {
     for (uint64_t worked = 0; watched_inodes.count; worked = refresh_all(false)) {
-        pause_for(larger(ROUND_PAUSE, IDLE_FACTOR * worked));
+        pause_for(larger(SCAN_PAUSE, IDLE_FACTOR * worked));
         copy_masks();
         forget_unwatched();
     }
@@ -318,15 +318,15 @@ static void rounds_task(void *unused)
     has_task = false;
 }
 
-static void start_rounds(void)
+static void start_scans(void)
 {
-    has_task = has_task || (watched_inodes.count && task_start(rounds_task, NULL) == E_OK);
+    has_task = has_task || (watched_inodes.count && task_start(scans_task, NULL) == E_OK);
 }
 
 err_t watched_add(uint64_t inode, struct watched **watched_out)
 {
     *watched_out = enter(inode);
-    start_rounds();
+    start_scans();
     if (!has_task)
         return E_NO_MEMORY;
     return refresh(*watched_out, true);
@@ -343,7 +343,7 @@ void watched_resume(bool has_gap)
             break;
         w->has_gap = true;
     }
-    start_rounds();
+    start_scans();
     if (!has_gap)
         (void)refresh_all(true);
 }

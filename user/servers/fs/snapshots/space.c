@@ -3,7 +3,7 @@
  *
  * 1. A version is garbage once no snapshot has it. Its header tells, so freeing it writes nothing and needs no room.
  * 2. Its chunks go before it does, so that an interrupted release is repeated. */
-#include "files/history/holders.h"
+#include "files/history/referrers.h"
 #include "files/history/versions.h"
 #include "heal/sweep.h"
 #include "mappings/kept_states.h"
@@ -28,7 +28,7 @@ static err_t recall_kept_states(struct fs *fs, uint64_t inode)
 static err_t visit_chunks(struct fs *fs, const struct chunk_header *header, uint32_t staying, uint64_t *bytes)
 {
     const struct version version = version_of_chunk(header);
-    struct array holders = {0};
+    struct array referrers = {0};
     struct buffer *stored;
     struct inode inode;
     if (!version_has_chunks(header))
@@ -40,19 +40,19 @@ static err_t visit_chunks(struct fs *fs, const struct chunk_header *header, uint
     buffer_drop(stored);
     err = inode_decode(value, &inode);
     if (!err)
-        err = holders_add_around(fs, header->inode, bytes ? version.until : version.from,
-                                 bytes ? LATER : EARLIER | LATER, &holders);
+        err = referrers_add_around(fs, header->inode, bytes ? version.until : version.from,
+                                   bytes ? LATER : EARLIER | LATER, &referrers);
     if (!err && staying)
-        err = holders_add_at(fs, header->inode, staying, &holders);
+        err = referrers_add_at(fs, header->inode, staying, &referrers);
     if (!err && !bytes && inode.fields.level)
         err = recall_kept_states(fs, header->inode);
     if (!err) {
         if (bytes)
-            err = holders_measure_rest(fs, &holders, &inode, bytes);
+            err = referrers_measure_rest(fs, &referrers, &inode, bytes);
         else
-            err = holders_delete_rest(fs, &holders, subtrees_of(&inode));
+            err = referrers_delete_rest(fs, &referrers, subtrees_of(&inode));
     }
-    holders_free(&holders);
+    referrers_free(&referrers);
     value_drop(value);
     return err;
 }

@@ -1,8 +1,8 @@
 /* Stores chunks.
  *
  * 1. A good copy is never written over, because a power cut could garble it.
- * 2. A copy that was found corrupt counts as bad until a new one is committed and read back.
- * 3. A copy for a repair is *unconfirmed* until the next commit. An answer that counts it waits for that commit. */
+ * 2. A copy that was found corrupt counts as bad until a new one is synced and read back.
+ * 3. A copy for a repair is *unconfirmed* until the next sync. An answer that counts it waits for that sync. */
 #include "store/chunks.h"
 #include "store/drives.h"
 #include "store/store.h"
@@ -45,7 +45,7 @@ static void set_bad(struct store *s, uint64_t id, bool is_bad)
         ids_set(&s->bad_chunks, id, is_bad);
 }
 
-/* An answer that counts as a copy waits for that copy's commit. */
+/* An answer that counts as a copy waits for that copy's sync. */
 static void confirm(struct store *s, uint64_t id)
 {
     s->urgent |= ids_contain(array_slice(&s->unconfirmed), id);
@@ -81,13 +81,13 @@ static err_t get(struct store *s, uint64_t id, struct buffer **reply)
     return err;
 }
 
-/* The chunk counts as bad until its new copy is committed and read back. Repair does not read chunks, so it would
- * otherwise miss a new copy on a bad sector, and an old one that returns when the store fails before the commit. */
+/* The chunk counts as bad until its new copy is synced and read back. Repair does not read chunks, so it would
+ * otherwise miss a new copy on a bad sector, and an old one that returns when the store fails before the sync. */
 static err_t replace_bad(struct store *s, uint64_t id, const struct buffer *chunk)
 {
     s->source = NULL; /* in the background, a write to a bad sector would fail the store */
     TRY(store_put(s, TABLE_CHUNKS, id, buffer_slice(chunk), ROOM_RESERVE));
-    store_commit(s);
+    store_sync(s);
     if (s->failed)
         return E_IO;
     if (s->format->version > 1)

@@ -18,7 +18,7 @@ struct drive {
         struct queue deferred;         /* requests that wait for read leases to end */
         uint64_t deferred_until;       /* when they are examined again */
         uint64_t unknown_leases_until; /* of those that the store granted under another server */
-        struct event arrived, drained, committed, mark_wanted;
+        struct event arrived, drained, synced, mark_wanted;
         struct store *store;     /* NULL until the task has started */
         uint64_t transfer_began; /* 0: none is in flight */
         bool is_congested;       /* the transport has stopped waiting for the inbox */

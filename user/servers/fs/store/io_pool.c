@@ -9,7 +9,7 @@
  * 2. Every transfer first waits for the workers that have one of its blocks, except that a read-ahead of such a block
  *    is skipped. A flush waits for all writes.
  * 3. A worker tries once. After a failed read, medium.c reads the blocks itself. A failed write fails the store before
- *    its commit. The store then uses no workers for AVOIDING_TIME, so that medium.c finds the bad sectors.
+ *    its sync. The store then uses no workers for AVOIDING_TIME, so that medium.c finds the bad sectors.
  * 4. The workers hold at most FULL_WORKERS of the largest transfers in each direction, so a flush never waits long. */
 #include "store/drives.h"
 #include "store/store.h"

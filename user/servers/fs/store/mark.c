@@ -1,7 +1,7 @@
 /* This file detects that a store was rolled back, for example to an older image of its disk. Nothing on that disk
  * can show it, so the evidence is kept in Raft.
  *
- * A store's *stamp* rises with each commit that changes a record. Its *mark* is a stamp that is saved in the
+ * A store's *stamp* rises with each sync that changes a record. Its *mark* is a stamp that is saved in the
  * cluster's key table. The high bits of a stamp are its *series*.
  *
  * 1. A mark is a stamp that was durable. A store that mounts with a stamp below its mark has therefore forgotten
@@ -18,7 +18,7 @@
 #include "store/drives.h"
 #include "store/store.h"
 
-#define SERIES_BITS   40 /* the low bits of a stamp count the commits of one mount */
+#define SERIES_BITS   40 /* the low bits of a stamp count the syncs of one mount */
 #define QUIET_TIME    (SECOND / 10)
 #define MARK_COST     SECOND /* a node's marks are this far apart on average, to spare Raft */
 #define MARK_BURST    8u
@@ -55,7 +55,7 @@ err_t mark_check(struct store *s)
     }
     s->state.stamp = ((larger(s->state.stamp, mark) >> SERIES_BITS) + 1) << SERIES_BITS;
     store_change_state(s);
-    store_commit(s);
+    store_sync(s);
     if (s->failed)
         return E_IO;
     ASSERT(s->durable_stamp == s->state.stamp);
@@ -65,7 +65,7 @@ err_t mark_check(struct store *s)
 void mark_then_reply(struct drive *drive, struct envelope *reply)
 {
     queue_push(&drive->replica.unmarked, reply);
-    host_wake(&drive->replica.committed);
+    host_wake(&drive->replica.synced);
     host_wake(&drive->replica.mark_wanted);
 }
 
@@ -93,7 +93,7 @@ void mark_task(struct fs *fs, void *argument)
     struct marked marked = {0};
     for (uint64_t paid_until = 0;;) {
         while (!drive->replica.unmarked.first && !(s->format && needs_mark(s, marked)))
-            host_wait(&drive->replica.committed, DEADLINE_NEVER);
+            host_wait(&drive->replica.synced, DEADLINE_NEVER);
         await_quiet(s, paid_until);
         struct queue replies = drive->replica.unmarked;
         struct marked next = {s->id, s->durable_stamp};

@@ -1,6 +1,6 @@
-/* Serves requests in batches, with one commit for each batch.
+/* Serves requests in batches, with one sync for each batch.
  *
- * 1. A reply waits until what it reports is durable. Only removals are committed later: if one is lost, garbage stays.
+ * 1. A reply waits until what it reports is durable. Only removals are synced later: if one is lost, garbage stays.
  *    Copies for a repair are too, and their reply guarantees nothing.
  * 2. The store serves only the epoch that it has saved. Saving it closes the earlier ones, also after a crash.
  * 3. A store that the roster has left out keeps its data. It is erased only if it cannot rejoin otherwise, and only
@@ -223,7 +223,7 @@ static err_t serve(struct store *s, const struct envelope *request, struct buffe
         return ledger_serve(s, buffer_slice(request->body), reply);
     case RPC_NOTES:
         return serve_notes(s, buffer_slice(request->body), reply);
-    case RPC_COMMIT:
+    case RPC_SYNC:
         store_change_state(s);
         return E_OK;
     default:
@@ -322,7 +322,7 @@ static uint32_t serve_batch(struct store *s, struct queue *queue, uint32_t most)
             host_wait(&drive->replica.arrived, deadline);
     }
     if (s->urgent)
-        store_commit(s);
+        store_sync(s);
     for (envelope = queue_pop(&unmarked); envelope; envelope = queue_pop(&unmarked)) {
         if (s->failed)
             queue_push(&held, envelope);
@@ -345,16 +345,16 @@ static void replica_task(struct fs *fs, void *argument)
     host_spawn(fs, mark_task, drive);
     if (!drive->index)
         drives_watch(drive->fs);
-    for (uint64_t commit_at = 0;;) {
+    for (uint64_t sync_at = 0;;) {
         uint32_t doubts_raised = s->doubts_raised;
         const uint64_t wake_at =
-            smaller(smaller(commit_at, discards_due_at(s)), smaller(ledger_due_at(s), medium_test_read_due_at(s)));
+            smaller(smaller(sync_at, discards_due_at(s)), smaller(ledger_due_at(s), medium_test_read_due_at(s)));
         while (!drive->replica.inbox.first && !drive->replica.background.first && !scratch_is_due(drive) &&
                host_now() < smaller(wake_at, deferred_due_at(drive)))
             host_wait(&drive->replica.arrived, smaller(wake_at, deferred_due_at(drive)));
-        if (host_now() >= commit_at) {
-            store_commit(s);
-            commit_at = DEADLINE_NEVER;
+        if (host_now() >= sync_at) {
+            store_sync(s);
+            sync_at = DEADLINE_NEVER;
         }
         prepare_store(&r);
         if (scratch_is_due(drive))
@@ -379,7 +379,7 @@ static void replica_task(struct fs *fs, void *argument)
             r.mount_after = host_now() + REMOUNT_DELAY;
         }
         const uint64_t delay = s->unconfirmed.bytes ? PATIENCE : REMOVAL_DELAY;
-        commit_at = s->changed ? smaller(commit_at, host_now() + delay) : DEADLINE_NEVER;
+        sync_at = s->changed ? smaller(sync_at, host_now() + delay) : DEADLINE_NEVER;
         if (s->doubts_raised != doubts_raised && s->state.doubt_count)
             sweep_request_in(drive, SWEEP_CATCH_UP);
     }

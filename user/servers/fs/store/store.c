@@ -1,19 +1,19 @@
-/* This file formats, mounts, changes and commits a store, whatever its format. store.h says what a format must do.
+/* This file formats, mounts, changes and syncs a store, whatever its format. store.h says what a format must do.
  *
- * A *store* holds the records of one data partition, and has a random id. A *commit* makes all changes since the
- * last one durable. The *stamp* is a counter that orders commits. A change is *urgent* if replies must wait for its
- * commit.
+ * A *store* holds the records of one data partition, and has a random id. A *sync* makes all changes since the
+ * last one durable. The *stamp* is a counter that orders syncs. A change is *urgent* if replies must wait for its
+ * sync.
  *
  * 1. A mount formats a partition only if both superblocks are blank, or if an earlier formatting was interrupted. A
  *    partition that is damaged or has a newer format is refused; only store_erase overwrites it.
  * 2. A mount flushes the disk before it reads, so it does not build on writes that a crashed server left in the
  *    cache.
  * 3. A server does not mount two disks with the same store id, such as a disk and its image.
- * 4. The first change of a record after a commit raises the stamp. A commit advances durable_stamp only if it
+ * 4. The first change of a record after a sync raises the stamp. A sync advances durable_stamp only if it
  *    succeeds.
  * 5. A put is urgent, and so is a change of the store's state. A removal is not, because losing it only leaves
  *    garbage.
- * 6. A store that has failed commits nothing until it has been closed and mounted again. */
+ * 6. A store that has failed syncs nothing until it has been closed and mounted again. */
 #include "store/store.h"
 #include "store/drives.h"
 #include "store/ledger.h"
@@ -176,7 +176,7 @@ void store_upgrade(struct store *s)
 {
     if (!s->format || s->format->version != 1 || s->corrupt)
         return;
-    store_commit(s);
+    store_sync(s);
     if (format2_convert(s) == E_OK)
         host_log(s->fs, "the data partition now has format 2");
 }
@@ -209,18 +209,18 @@ void store_change_state(struct store *s)
     s->changed = s->urgent = true;
 }
 
-void store_commit(struct store *s)
+void store_sync(struct store *s)
 {
     ASSERT(s->changed || !s->urgent);
     if (!s->changed || s->failed)
         return;
     s->changed = s->urgent = false;
     array_free(&s->unconfirmed);
-    s->format->commit(s);
+    s->format->sync(s);
     if (s->failed)
         return;
     s->durable_stamp = s->state.stamp;
-    host_wake(&s->drive->replica.committed);
+    host_wake(&s->drive->replica.synced);
 }
 
 struct buffer *store_load_roster(struct store *s)

@@ -2,10 +2,10 @@
  *
  * A format keeps records in tables, and one struct store_state. It obeys these rules:
  *
- * 1. A change is durable after store_commit. A power cut may garble all that was written since the last flush.
+ * 1. A change is durable after store_sync. A power cut may garble all that was written since the last flush.
  * 2. A record comes back as it was written, or with E_CORRUPT. If the format may have lost records, it calls doubt_add
- *    before it returns, and no commit hides the loss without also saving the doubt.
- * 3. An error of the whole disk sets `failed`. The store must then be closed, and nothing since the last commit may be
+ *    before it returns, and no sync hides the loss without also saving the doubt.
+ * 3. An error of the whole disk sets `failed`. The store must then be closed, and nothing since the last sync may be
  *    acknowledged. */
 #pragma once
 
@@ -37,7 +37,7 @@ struct PACKED sweep_state {
 };
 
 struct PACKED store_state {
-    uint64_t stamp;  /* of the last commit; rises with every commit that changes a record */
+    uint64_t stamp;  /* of the last sync; rises with every sync that changes a record */
     uint64_t volume; /* 0: never a member */
     uint32_t epoch;
     uint32_t left_epoch;       /* the roster last went on without this store in this epoch; older registers are void */
@@ -90,7 +90,7 @@ struct format {
     void (*remove)(struct store *s, enum table table, uint64_t id);
     void (*list)(struct store *s, struct selection selection, struct array *listed);
     struct usage (*usage)(struct store *s);
-    void (*commit)(struct store *s);
+    void (*sync)(struct store *s);
     void (*close)(struct store *s);
     void (*read_ahead)(struct store *s, uint64_t chunk); /* NULL: it uses no I/O workers */
 };
@@ -126,15 +126,15 @@ struct store {
     bool unmountable;              /* its superblocks are bad */
     bool corrupt;                  /* it is of format 1 and has a bad page */
     bool has_bad_bitmap;           /* the next mount rebuilds it */
-    bool changed;                  /* there is something to commit */
-    bool urgent;                   /* replies must wait for that commit */
+    bool changed;                  /* there is something to sync */
+    bool urgent;                   /* replies must wait for that sync */
     struct register_state *states; /* see acceptor.c */
     size_t state_count;
     struct io_pool *io_pool; /* may be NULL */
     struct buffer *source;   /* what is written from here may take an I/O worker; or NULL */
     uint64_t avoids_io_pool_until;
     struct ledger *ledger;    /* may be NULL */
-    struct array unconfirmed; /* ids of chunks that were answered before their commit */
+    struct array unconfirmed; /* ids of chunks that were answered before their sync */
     struct array bad_chunks;  /* ids of copies that were found bad, so that repair does not count them */
 };
 
@@ -177,7 +177,7 @@ void store_upgrade(struct store *s); /* to format 2; heal/upgrade.c decides when
 err_t store_put(struct store *s, enum table table, uint64_t id, struct slice record, enum room room);
 void store_remove(struct store *s, enum table table, uint64_t id); /* no reply waits for it to be durable */
 void store_change_state(struct store *s);                          /* after `state` was changed; does not block */
-void store_commit(struct store *s);
+void store_sync(struct store *s);
 struct buffer *store_load_roster(struct store *s);
 void store_save_roster(struct store *s, const struct roster *roster);
 bool superblock_is_valid(const void *block, size_t bytes);

@@ -4,7 +4,7 @@
 
 #include <base/shares.h>
 
-struct holder {
+struct user_total {
     uint32_t user;
     uint64_t amounts[RESOURCES];
 };
@@ -20,11 +20,11 @@ static const char *const names[RESOURCES] = {
     [RESOURCE_COPIED_BYTES] = "memory for private mappings of /data",
 };
 
-static struct holder *find_holder(const struct fs *fs, uint32_t user)
+static struct user_total *find_total(const struct fs *fs, uint32_t user)
 {
-    EACH (struct holder, holder, fs->accounts->holders) {
-        if (holder->user == user)
-            return holder;
+    EACH (struct user_total, total, fs->accounts->holdings) {
+        if (total->user == user)
+            return total;
     }
     return NULL;
 }
@@ -32,10 +32,10 @@ static struct holder *find_holder(const struct fs *fs, uint32_t user)
 uint64_t holding_room(struct fs *fs, uint32_t user, enum resource resource, uint64_t capacity)
 {
     struct share_use use = {.capacity = capacity};
-    EACH (const struct holder, holder, fs->accounts->holders) {
-        use.used += holder->amounts[resource];
-        if (holder->user == user)
-            use.held = holder->amounts[resource];
+    EACH (const struct user_total, total, fs->accounts->holdings) {
+        use.used += total->amounts[resource];
+        if (total->user == user)
+            use.held = total->amounts[resource];
     }
     return share_left(user, use);
 }
@@ -50,13 +50,13 @@ bool holding_fits(struct fs *fs, struct holding wanted, uint64_t capacity)
 
 void holding_add(struct fs *fs, struct holding wanted)
 {
-    const struct holder first = {.user = wanted.user};
+    const struct user_total first = {.user = wanted.user};
     if (!wanted.amount)
         return;
-    struct holder *holder = find_holder(fs, wanted.user);
-    if (!holder)
-        holder = array_add(&fs->accounts->holders, SLICE_OF(first));
-    holder->amounts[wanted.resource] += wanted.amount;
+    struct user_total *total = find_total(fs, wanted.user);
+    if (!total)
+        total = array_add(&fs->accounts->holdings, SLICE_OF(first));
+    total->amounts[wanted.resource] += wanted.amount;
 }
 
 bool holding_begin(struct fs *fs, struct holding wanted, uint64_t capacity)
@@ -70,14 +70,14 @@ bool holding_begin(struct fs *fs, struct holding wanted, uint64_t capacity)
 void holding_end(struct fs *fs, struct holding held)
 {
     static const uint64_t nothing[RESOURCES];
-    struct array *all = &fs->accounts->holders;
+    struct array *all = &fs->accounts->holdings;
     if (!held.amount)
         return;
-    struct holder *holder = find_holder(fs, held.user);
-    ASSERT(holder && holder->amounts[held.resource] >= held.amount);
-    holder->amounts[held.resource] -= held.amount;
-    if (memcmp(holder->amounts, nothing, sizeof nothing) != 0)
+    struct user_total *total = find_total(fs, held.user);
+    ASSERT(total && total->amounts[held.resource] >= held.amount);
+    total->amounts[held.resource] -= held.amount;
+    if (memcmp(total->amounts, nothing, sizeof nothing) != 0)
         return;
-    all->bytes -= sizeof *holder;
-    *holder = ((const struct holder *)all->at)[all->bytes / sizeof *holder];
+    all->bytes -= sizeof *total;
+    *total = ((const struct user_total *)all->at)[all->bytes / sizeof *total];
 }

@@ -1,4 +1,4 @@
-/* A write can report a full disk later, but a store to a mapping cannot, and fallocate says that there will be room. So
+/* A write can report a full disk later, but a mapped write cannot, and fallocate says that there will be room. So
  * a server reserves free space for them.
  *
  * 1. Each pinned block holds the space of a chunk. A file holds what fallocate has reserved and it has not used yet.
@@ -6,11 +6,11 @@
  *    left without asking again. It refuses only after a new reading, and admits all while the stores cannot tell.
  * 3. While it has reserved only a few pinned blocks, it checks no write. A reading then serves for a minute, unless a
  *    store has warned that it is nearly full.
- * 4. An account's stores to allocated blocks may use part of the admin's reserve. They add nothing unless a snapshot
- *    has the old blocks, and so a database survives a /data that others have filled.
+ * 4. An account's mapped writes to allocated blocks may use part of the admin's reserve. They add nothing unless a
+ *    snapshot has the old blocks, and so a database survives a /data that others have filled.
  *
- * Servers do not see each other's reservations. If another node takes the space, stores wait in memory, and fallocate
- * fails. */
+ * Servers do not see each other's reservations. If another node takes the space, mapped writes wait in memory, and
+ * fallocate fails. */
 #include "files/accounts/reservations.h"
 #include "files/accounts/quota.h"
 #include "files/accounts/space_share.h"
@@ -131,7 +131,7 @@ err_t reservations_admit_write(const struct file *file, size_t bytes, bool is_li
     return take_space(fs, bytes, is_limited ? FOR_ACCOUNT : FOR_ADMIN, UINT64_MAX);
 }
 
-err_t reservations_admit_store(const struct file *file, uint64_t offset, bool is_limited)
+err_t reservations_admit_fault(const struct file *file, uint64_t offset, bool is_limited)
 {
     struct fs *fs = file->fs;
     const uint64_t growth = file_growth(file, offset, 1);

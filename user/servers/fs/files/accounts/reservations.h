@@ -21,7 +21,7 @@ struct free_space reservations_read_space(struct fs *fs);
 err_t reservations_admit_write(const struct file *file, size_t bytes, bool is_limited);
 
 /* For the others, the caller holds the file's mutex. This one comes before the first page of a block is pinned. */
-err_t reservations_admit_store(const struct file *file, uint64_t offset, bool is_limited);
+err_t reservations_admit_fault(const struct file *file, uint64_t offset, bool is_limited);
 /* From now on, the file can grow by that much, until the opener is closed. */
 err_t reservation_make(struct file *file, uint64_t opener, uint64_t bytes, bool is_limited);
 void reservation_end(struct file *file);

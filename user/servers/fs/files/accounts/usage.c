@@ -9,7 +9,7 @@
 
 #define ANSWER_PATIENCE (2 * SECOND)
 #define COUNTING_POLL   (SECOND / 10)
-#define ROUNDS_MAX      4u
+#define ATTEMPTS_MAX    4u
 
 /* The logs and checkpoints of an account's jobs are the admin's, and have the account's group. */
 uint32_t payer_of(uint32_t user, uint32_t group)
@@ -92,7 +92,7 @@ static err_t try_read(struct fs *fs, struct user_range users, struct array *char
 {
     struct array absent = {0};
     bool is_complete = false, is_counting = false;
-    for (uint32_t i = 0; i < ROUNDS_MAX && !is_complete && can_do_without(&fs->roster->current, array_slice(&absent));
+    for (uint32_t i = 0; i < ATTEMPTS_MAX && !is_complete && can_do_without(&fs->roster->current, array_slice(&absent));
          i++)
         is_complete = ask(fs, users, &absent, charges, &is_counting);
     array_free(&absent);

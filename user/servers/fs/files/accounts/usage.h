@@ -10,7 +10,7 @@ struct accounts {
     struct payer *payers;
     bool is_crowded; /* see space_share.c */
     struct sharer *sharers;
-    struct array holders;  /* see holdings.c */
+    struct array holdings; /* see holdings.c */
     struct array removals; /* see removals.c */
     uint32_t last_refuser; /* the account or group whose quota has refused a change last */
     uint64_t reading_time; /* that the last reading of usage took */

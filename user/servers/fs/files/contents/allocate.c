@@ -145,8 +145,8 @@ static err_t take_step(struct opener *o, struct origin origin, void *context)
     TRY(file_commit(file));
     if (s->range->action == ALLOCATE_CHECK)
         return begin(o, s->range);
-    if (s->range->action == ALLOCATE_PUNCH) /* stores may lie in holes */
-        TRY(file->fs->mapped->commit_stores(file));
+    if (s->range->action == ALLOCATE_PUNCH) /* mapped writes may lie in holes */
+        TRY(file->fs->mapped->commit_dirty(file));
     reaper_throttle(file->fs);
     const err_t err = file_commit_chosen(file, FILE_SIZE_KEPT, choose_blocks, s, origin);
     if (s->range->action != ALLOCATE_PUNCH && err != TERM_ENDED)

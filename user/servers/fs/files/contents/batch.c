@@ -2,7 +2,7 @@
  *
  * A *batch* is the buffered writes of one file. `commit_at` is the time at which it is due, or 0 if there is none.
  *
- * 1. The buffered writes have one origin and one generation of the node's lease, and either all or none of them are
+ * 1. The buffered writes have one origin and one tenure of the node's lease, and either all or none of them are
  *    appends. A write that differs first commits the earlier ones.
  * 2. A failed commit drops its writes. The file's writers learn of it through `failures`, and those that made them also
  *    through their `outcome`. Its chunks are kept if the swap may have taken effect.
@@ -90,7 +90,7 @@ void file_drop_fenced_writes(struct file *file)
 {
     if (!file->commit_at)
         return;
-    if (file->lease != file->fs->lease->generation || term_has_ended(&file->inode, file->origin.term))
+    if (file->lease != file->fs->lease->tenure || term_has_ended(&file->inode, file->origin.term))
         (void)file_commit(file);
 }
 
@@ -106,7 +106,7 @@ err_t file_buffer_write(struct file *file, uint64_t offset, struct slice data, s
     bool appends = offset == FILE_OFFSET_OWN;
     if (!appends && offset > FILE_BYTES_MAX - data.bytes)
         return E_TOO_BIG;
-    const uint32_t lease = file->fs->lease->generation;
+    const uint32_t lease = file->fs->lease->tenure;
     TRY(fs_reserve_ids(file->fs));
     if (file->commit_at && !can_join(file, appends, lease, &origin)) {
         const bool are_own = !written || written->outcome == file->outcome;

@@ -234,7 +234,7 @@ err_t blocks_write(struct file *file, uint64_t offset, struct slice data, bool u
     return E_OK;
 }
 
-/* The written ranges, without those that end before `start`. Stores can leave thousands. */
+/* The written ranges, without those that end before `start`. Mapped writes can leave thousands. */
 static struct slice ranges_from(const struct block *block, size_t start)
 {
     const struct byte_range *ranges = block->ranges.at;

@@ -1,7 +1,7 @@
 /* This file commits the writes to a file, which batch.c has buffered.
  *
- * A *swap* is a compare-and-swap of the file's inode. A *write* comes from a request, and a *store* from a shared
- * mapping (mapped.c). The *origin* of a write says who made it, and under which *fence*, the token of a cluster
+ * A *swap* is a compare-and-swap of the file's inode. A *write* comes from a request, and a *mapped write* from a
+ * shared mapping (mapped.c). The *origin* of a write says who made it, and under which *fence*, the token of a cluster
  * lock.
  *
  * 1. A commit first makes its new chunks durable. One swap then makes all of its changes visible at once.
@@ -9,7 +9,7 @@
  *    so it overwrites no other node's append. If a program has been told that offset, the commit fails at any other.
  * 3. A commit fails if the term of its permits has ended, if locks were lost that it may rely on, or if the inode has
  *    seen a newer token of the same lock. The inode remembers the tokens of the last FENCES_MAX locks.
- * 4. Stores and writes never share a commit.
+ * 4. Mapped writes and other writes never share a commit.
  * 5. A server that finds others committing the file offers its writes for a joint commit (files/joint/joint.h). If it
  *    cannot, it queues (quorum/queues.h). */
 #include "files/contents/commit.h"
@@ -222,7 +222,7 @@ err_t file_commit(struct file *file)
 err_t file_commit_both(struct file *file)
 {
     file_commit(file);
-    return file->fs->mapped->commit_stores(file);
+    return file->fs->mapped->commit_dirty(file);
 }
 
 bool file_commit_and_change(struct file *file, const struct attribute_change *change, struct writer writer)
@@ -254,13 +254,12 @@ static err_t resize(struct file *file, struct commit commit)
 
 err_t file_resize(struct file *file, uint64_t bytes, struct origin origin)
 {
-    return resize(file,
-                  (struct commit){file->fs->lease->generation, .resizes = true, .bytes = bytes, .origin = origin});
+    return resize(file, (struct commit){file->fs->lease->tenure, .resizes = true, .bytes = bytes, .origin = origin});
 }
 
 err_t file_take_back(struct file *file, uint64_t from, uint64_t to)
 {
-    return resize(file, (struct commit){file->fs->lease->generation, .resizes = true, .bytes = to, .only_from = from});
+    return resize(file, (struct commit){file->fs->lease->tenure, .resizes = true, .bytes = to, .only_from = from});
 }
 
 struct chosen_commit {
@@ -281,7 +280,7 @@ err_t file_commit_chosen(struct file *file, uint64_t bytes, err_t (*choose)(stru
                          struct origin origin)
 {
     struct chosen_commit c = {
-        {file->fs->lease->generation, .resizes = true, .bytes = bytes, .origin = origin}, choose, context};
+        {file->fs->lease->tenure, .resizes = true, .bytes = bytes, .origin = origin}, choose, context};
     ASSERT(!file->commit_at);
     TRY(fs_reserve_ids(file->fs));
     return end_resizing(file, &c.commit, file_retry(file, try_commit_chosen, &c));

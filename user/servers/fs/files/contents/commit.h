@@ -1,4 +1,4 @@
-/* The steps of a commit, for the stores of a mapping. commit.c has the rules. */
+/* The steps of a commit, for mapped writes. commit.c has the rules. */
 #pragma once
 
 #include "files/journaling.h"

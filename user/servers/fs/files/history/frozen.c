@@ -59,7 +59,7 @@ static struct value *make_catalog(const struct roster *roster)
 static err_t read_final(struct fs *fs, uint32_t snapshot, uint64_t id, struct value **now)
 {
     TRY(register_read_final(fs, id, snapshot, now));
-    if (record_type(*now) != RECORD_INTENT || (*now)->stamp >= snapshot)
+    if (record_type(*now) != RECORD_INTENT || (*now)->birth_epoch >= snapshot)
         return E_OK;
     value_drop(*now);
     return record_read(fs, id, now);
@@ -74,9 +74,9 @@ static err_t read_as_of(struct fs *fs, uint32_t snapshot, uint64_t id, struct va
         if (version->from < snapshot && snapshot <= version->until)
             chunk = version->chunk;
     }
-    ASSERT(!chunk || now->stamp >= snapshot);
+    ASSERT(!chunk || now->birth_epoch >= snapshot);
     if (!chunk)
-        *value = value_of_bytes(now->stamp < snapshot ? now->payload : NO_BYTES);
+        *value = value_of_bytes(now->birth_epoch < snapshot ? now->payload : NO_BYTES);
     value_drop(now);
     err_t err = E_OK;
     if (chunk)

@@ -1,12 +1,14 @@
 /* A snapshot is named by an epoch. The *cut* is that of the newest snapshot, or 0.
  *
- * 1. A value carries a stamp, which is at least the cut under which it was written. It is part of every snapshot above
- *    its stamp. Without snapshots a value has no prefix, and its stamp is 0.
+ * 1. A value carries a birth epoch, which is at least the cut under which it was written. It is part of every snapshot
+ *    above its birth epoch. Without snapshots a value has no prefix, and its birth epoch is 0.
  * 2. A change to a value below the cut first stores that value as a *version*, in a chunk. The new value lists the
  *    versions that snapshots still have, the oldest first. A deleted register stays for as long as it lists one.
  * 3. Such a change is proposed only under the cut for which it was encoded. All of a transaction has one cut.
- * 4. A change that no snapshot shows keeps the stamp: that of a lock, and the replacement of an intent by its outcome.
- * 5. A new register is in a snapshot only if another one there names it. Its stamp must not be above that one's. */
+ * 4. A change that no snapshot shows keeps the birth epoch: that of a lock, and the replacement of an intent by its
+ *    outcome.
+ * 5. A new register is in a snapshot only if another one there names it. Its birth epoch must not be above that
+ *    one's. */
 #include "files/history/versions.h"
 #include "files/inode.h"
 #include "quorum/chunk.h"
@@ -18,7 +20,7 @@
 /* Followed by the versions, then the payload. */
 struct PACKED prefix {
     struct record_header header;
-    uint32_t stamp;
+    uint32_t birth_epoch;
     uint8_t count;
 };
 
@@ -29,7 +31,7 @@ bool versions_decode(struct slice stored, struct value *value)
     if (slice_get(stored, &prefix, sizeof prefix) && prefix.header.version == RECORD_VERSION &&
         prefix.header.type == RECORD_VERSIONED) {
         stored = slice_from(stored, sizeof prefix);
-        value->stamp = prefix.stamp;
+        value->birth_epoch = prefix.birth_epoch;
         value->versions = (struct slice){stored.at, prefix.count * sizeof(struct version)};
     }
     value->payload = value->stored = slice_from(stored, value->versions.bytes);
@@ -83,23 +85,23 @@ struct versioning versions_plan(struct fs *fs, const struct swap *swap)
     const struct value *old = swap->expected ? swap->expected : &nothing;
     const bool is_seen = versions_sees(swap), is_first = !swap->expected && !swap->conditions.is_unseen;
     struct versioning plan = {.is_bound = is_seen || swap->conditions.has_cut, .cut = roster_cut(fs->roster)};
-    struct prefix prefix = {{RECORD_VERSION, RECORD_VERSIONED}, old->stamp, 0};
+    struct prefix prefix = {{RECORD_VERSION, RECORD_VERSIONED}, old->birth_epoch, 0};
     if (!plan.cut)
         return plan;
     if (is_seen || is_first)
-        prefix.stamp = (uint32_t)larger(old->stamp, plan.cut);
+        prefix.birth_epoch = (uint32_t)larger(old->birth_epoch, plan.cut);
     EACH (const struct version, version, old->versions) {
         if (version_keeper(fs->roster, *version))
             array_add(&plan.prefix, SLICE_OF(*version));
     }
-    if (is_seen && old->stamp < plan.cut && old->payload.bytes) {
-        const struct version version = {fs_take_ids(fs, 1) | VERSION_IDS, old->stamp, plan.cut};
+    if (is_seen && old->birth_epoch < plan.cut && old->payload.bytes) {
+        const struct version version = {fs_take_ids(fs, 1) | VERSION_IDS, old->birth_epoch, plan.cut};
         array_add(&plan.prefix, SLICE_OF(version));
         plan.chunk = make_chunk(swap, version);
     }
     ASSERT(plan.prefix.bytes <= FS_SNAPSHOTS_MAX * sizeof(struct version));
     prefix.count = (uint8_t)(plan.prefix.bytes / sizeof(struct version));
-    if (prefix.count || (prefix.stamp && swap->payload.bytes))
+    if (prefix.count || (prefix.birth_epoch && swap->payload.bytes))
         array_insert(&plan.prefix, 0, SLICE_OF(prefix));
     return plan;
 }

@@ -11,7 +11,8 @@ struct PACKED version {
     uint32_t from, until;
 };
 
-/* Sets the stamp, the versions and the payload from `stored`, which follows the history. False if it is malformed. */
+/* Sets the birth epoch, the versions and the payload from `stored`, which follows the history. False if it is
+ * malformed. */
 bool versions_decode(struct slice stored, struct value *value);
 /* Whether a snapshot could tell that the swap was made. */
 bool versions_sees(const struct swap *swap);

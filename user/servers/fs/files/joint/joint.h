@@ -4,7 +4,7 @@
  * and names the version of the inode on which they may be committed, its *base*. A *receipt* in the inode says that an
  * offer was committed. Joint commits need format level 8.
  *
- * 1. The offering server makes all checks of a commit against the base: its locks, its fence, the generation of its
+ * 1. The offering server makes all checks of a commit against the base: its locks, its fence, the tenure of its
  *    chunks, and its lease. It confirms the lease after it has seen the base.
  * 2. An offer is committed only by the swap that replaces its base, and only in the epoch in which the lease was
  *    confirmed. So it is fenced as the server's own swap would be.

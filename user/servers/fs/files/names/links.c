@@ -1,6 +1,6 @@
 /* Changes an inode's links together with their entries. */
 #include "files/names/links.h"
-#include "files/history/holders.h"
+#include "files/history/referrers.h"
 #include "files/history/versions.h"
 #include "quorum/ids.h"
 
@@ -226,7 +226,7 @@ static err_t try_drop_link(struct fs *fs, struct inode *inode, uint64_t dropped,
     array_free(&links);
     TRY(err);
     if (deletes) {
-        holders_delete_contents(fs, inode, written);
+        referrers_delete_contents(fs, inode, written);
         register_forget(fs, inode->value->id);
     }
     value_drop(written);

@@ -283,7 +283,7 @@ static void view_end(struct view *view)
 static err_t repeat(struct fs *fs, struct queue_places *places, err_t (*operation)(struct view *, void *),
                     void *context)
 {
-    uint32_t lease = fs->lease->generation;
+    uint32_t lease = fs->lease->tenure;
     struct retry retry = WHILE_CONFLICTS;
     struct view_item spare[SPARE_ITEMS];
     for (uint32_t dangling = 0; dangling < DANGLING_ATTEMPTS;) {

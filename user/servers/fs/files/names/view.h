@@ -7,7 +7,7 @@
 
 struct view {
     struct fs *fs;
-    uint32_t lease; /* its generation when the operation began */
+    uint32_t lease; /* its tenure when the operation began */
     bool uncached, committed;
     struct queue_places *places; /* which outlast the attempt; see quorum/queues.h */
     struct view_item *items;

@@ -63,7 +63,7 @@ static void keep_whole(struct file *file, uint8_t whole, uint32_t term, uint64_t
 {
     file->permits.whole = whole;
     file->permits.whole_until = asked_at + PERMIT_TIME;
-    file->permits.lease = file->fs->lease->generation;
+    file->permits.lease = file->fs->lease->tenure;
     file->permits.term = term;
 }
 
@@ -180,7 +180,7 @@ static err_t obtain(struct file *file, struct permit_request request, uint32_t *
 bool permits_has_whole(const struct file *file, enum permit_access access)
 {
     const struct permits *permits = &file->permits;
-    return (permits->whole & access) == access && permits->lease == file->fs->lease->generation &&
+    return (permits->whole & access) == access && permits->lease == file->fs->lease->tenure &&
            host_now() < permits->whole_until;
 }
 

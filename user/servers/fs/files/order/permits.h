@@ -3,7 +3,7 @@
  * A file's inode names its *arbiter*, at first the server that created it. The arbiter's *table* lists the ranges in
  * which each server may have buffered writes. A *permit* is its answer to a server that is about to write, or to read
  * while it has the file open for writing. A *recall* makes a server commit its writes and give up its permits.
- * Permits need format level 8. The stores to a mapping have none.
+ * Permits need format level 8. Mapped writes have none.
  *
  * 1. The arbiter gives a permit only after it has recalled each other server whose ranges overlap, unless both only
  *    read or both only append. An append counts for the whole file. It serves the requests for one file in order.
@@ -62,7 +62,7 @@ struct PACKED permit_reply {
 struct permits {
     uint8_t whole;          /* The server has this enum permit_access to the whole file. */
     uint64_t whole_until;   /* That access ends at this time. */
-    uint32_t lease;         /* It also ends with this generation of the node's lease. */
+    uint32_t lease;         /* It also ends with this tenure of the node's lease. */
     uint32_t term;          /* It was given in this term. */
     bool is_sole_writer;    /* The reply that gave it said so. */
     uint64_t arbiter_until; /* Until this time, the arbiter in file->inode counts as current. */

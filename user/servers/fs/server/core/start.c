@@ -39,11 +39,11 @@ static const struct mapping_hooks mapped = {.catch_up = mapping_catch_up,
                                             .resized = mapping_resized,
                                             .lose_writes = mapping_lose_writes,
                                             .note = mapping_note,
-                                            .add_stores = mapping_add_stores,
-                                            .commit_stores = mapping_commit_stores,
-                                            .leave_stores = mapping_leave_stores,
+                                            .add_dirty = mapping_add_dirty,
+                                            .commit_dirty = mapping_commit_dirty,
+                                            .leave_dirty = mapping_leave_dirty,
                                             .is_of_task = mapping_is_of_task,
-                                            .has_stores_in = mapping_has_stores_in};
+                                            .is_dirty_in = mapping_is_dirty_in};
 
 static void start_tasks(struct fs *fs)
 {
@@ -121,7 +121,7 @@ void fs_init(struct fs *fs, uint32_t node, const char *domain)
     fs->last_token = host_random() >> 2;
     fs->started_at = host_now();
     fs->runs->own = (struct arbiter_name){(uint16_t)node, (uint32_t)fs->incarnation};
-    fs->lease->generation = 1;
+    fs->lease->tenure = 1;
     drive_add(fs);
     if (domain)
         strncpy(fs->domain, domain, sizeof fs->domain - 1);

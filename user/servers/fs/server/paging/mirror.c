@@ -22,7 +22,7 @@ static err_t prepare(const struct opener *o, const struct file_memory_in *in, st
     const bool writable = (o->flags & (OPEN_WRITE | OPEN_APPEND)) == OPEN_WRITE;
     const struct mapping_request request = {low, high, writable && (in->flags & FILE_MAP_STORES), is_alone, origin};
     TRY(shared_open(o, &request));
-    if (request.stores)
+    if (request.writes)
         shared_note_writer(file->mapping->cache, o->user);
     *out = (struct file_memory_out){.memory_give = true, .bytes = file_size(file, &file->inode)};
     return os_handle_dup(shared_entry(file->mapping->cache)->memory, MAPPER_RIGHTS | (writable ? RIGHT_WRITE : 0),
@@ -63,6 +63,6 @@ void mirror_describe(const struct file *file, struct data_file *saved)
     saved->memory = cache_entry_serial(shared_entry(m->cache));
     saved->mapped_low = m->low;
     saved->mapped_high = m->high;
-    if (m->has_stores)
+    if (m->is_writable)
         saved->has_stores = 1u + shared_entry(m->cache)->is_kept; /* this server, and the supervisor */
 }

@@ -283,7 +283,7 @@ static struct private_map *find(const struct file *file, uint64_t low, uint64_t 
 
 err_t private_map(struct file *file, uint32_t user, uint64_t low, uint64_t high, struct file_memory_out *out)
 {
-    TRY(mapping_commit_stores(file));
+    TRY(mapping_commit_dirty(file));
     const uint64_t end = smaller(high, file_size(file, &file->inode));
     struct private_map *m = find(file, low, end);
     if (!m) {

@@ -3,8 +3,8 @@
  * A restarted server resumes a cache in two steps. Before it answers anybody, it empties the cache and keeps the file
  * from being deleted. The first fault or mapping then *attaches* the cache to the file, which needs a quorum.
  *
- * Locks end with the server, and one on another file may guard the stores, as in LMDB. So a writable mapping is not
- * resumed if its user may have held any lock: its stores could undo the work of the next holder. */
+ * Locks end with the server, and one on another file may guard the mapped writes, as in LMDB. So a writable mapping is
+ * not resumed if its user may have held any lock: its mapped writes could undo the work of the next holder. */
 #include "mappings/mapped.h"
 #include "server/paging/pager.h"
 #include "server/requests/lockers.h"
@@ -68,7 +68,7 @@ void shared_note_lockers(void)
         note_locks((struct host_pages *)entry, false);
 }
 
-/* False if a page has stores. Programs may be making some meanwhile. */
+/* False if a page has mapped writes. Programs may be making some meanwhile. */
 static bool empty(struct host_pages *pages)
 {
     struct memory_info info = {0};
@@ -90,7 +90,7 @@ static const char *find_obstacle(struct host_pages *pages)
     const struct mapping_notes *notes = &pages->notes.mapping;
     if (notes->is_locked)
         return "the locks on its file have ended";
-    if (notes->has_marked_stores || !empty(pages)) {
+    if (notes->has_marked_dirty || !empty(pages)) {
         (void)host_pages_resize(pages, 0); /* every access raises SIGBUS */
         return "its uncommitted stores were lost";
     }
@@ -149,7 +149,7 @@ err_t shared_open(const struct opener *o, const struct mapping_request *request)
     return err;
 }
 
-/* mappings/mapped.c ends the attached ones, after it has committed their stores. */
+/* mappings/mapped.c ends the attached ones, after it has committed their mapped writes. */
 void shared_tend(void *record, bool is_unused)
 {
     struct host_pages *pages = record;

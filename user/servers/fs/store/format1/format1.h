@@ -44,12 +44,12 @@ struct format1 {
     struct partition partition;
     sqlite3 *db;
     sqlite3_stmt *statements[STATEMENT_COUNT];
-    struct store_totals totals, committed_totals;
+    struct store_totals totals, synced_totals;
     bool in_transaction, wrote_chunks, freed_blocks;
 };
 
 /* records.c */
-void format1_commit(struct store *s);
+void format1_sync(struct store *s);
 /* Where a chunk's data is, as a block of the partition. */
 uint64_t format1_locate(struct store *s, uint64_t chunk);
 

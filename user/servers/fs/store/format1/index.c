@@ -48,7 +48,7 @@ void index_open(struct store *s, bool create)
         execute(s, "PRAGMA journal_mode = MEMORY");
         execute(s, schema);
         index_change(s, SQL_META_PUT, META_TOTALS, SLICE_OF(s->v1->totals), 0);
-        format1_commit(s);
+        format1_sync(s);
         execute(s, "PRAGMA journal_mode = WAL");
     }
     execute(
@@ -58,7 +58,7 @@ void index_open(struct store *s, bool create)
     sqlite3_wal_autocheckpoint(s->v1->db, LOG_FRAMES_MAX);
 }
 
-/* A power cut may have lost the padding after the last commit. The next commit would then rewrite that one's block. */
+/* A power cut may have lost the padding after the last sync. The next sync would then rewrite that one's block. */
 void index_restart_log(struct store *s)
 {
     execute(s, "PRAGMA wal_checkpoint");

@@ -180,7 +180,7 @@ static int region_sector_size(sqlite3_file *file)
     return BLOCK_BYTES;
 }
 
-/* No POWERSAFE_OVERWRITE: SQLite then pads each commit, so that the next one does not rewrite its last block. */
+/* No POWERSAFE_OVERWRITE: SQLite then pads each sync, so that the next one does not rewrite its last block. */
 static int region_characteristics(sqlite3_file *file)
 {
     return 0;

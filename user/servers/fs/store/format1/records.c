@@ -163,18 +163,18 @@ static struct usage usage(struct store *s)
 }
 
 /* Chunk data reaches the medium before the index rows that name it. */
-void format1_commit(struct store *s)
+void format1_sync(struct store *s)
 {
     struct format1 *v1 = s->v1;
     if (v1->wrote_chunks)
         medium_flush(s);
     v1->totals.floor = s->state.floor;
-    if (memcmp(&v1->totals, &v1->committed_totals, sizeof v1->totals) != 0)
+    if (memcmp(&v1->totals, &v1->synced_totals, sizeof v1->totals) != 0)
         index_change(s, SQL_META_PUT, META_TOTALS, SLICE_OF(v1->totals), 0);
     struct store_state state = s->state; /* other tasks may change it meanwhile */
     index_change(s, SQL_META_PUT, META_STATE, SLICE_OF(state), 0);
     index_run(s, SQL_COMMIT);
-    v1->committed_totals = v1->totals;
+    v1->synced_totals = v1->totals;
     v1->in_transaction = v1->wrote_chunks = v1->freed_blocks = false;
 }
 
@@ -187,7 +187,7 @@ static void close_format(struct store *s)
 
 static void open_format(struct store *s, uint64_t log_bytes, bool create)
 {
-    static const struct format format = {1, get, put, remove_record, list, usage, format1_commit, close_format, NULL};
+    static const struct format format = {1, get, put, remove_record, list, usage, format1_sync, close_format, NULL};
     s->format = &format;
     s->v1 = allocate(sizeof *s->v1);
     s->v1->partition.log_bytes = log_bytes;
@@ -220,7 +220,7 @@ err_t format1_load(struct store *s, const uint8_t *blocks)
     open_format(s, super->log_bytes, false);
     if (!index_get(s, SQL_META_GET, META_TOTALS, &s->v1->totals, sizeof s->v1->totals))
         return s->failed && !s->corrupt ? E_IO : E_CORRUPT;
-    s->v1->committed_totals = s->v1->totals;
+    s->v1->synced_totals = s->v1->totals;
     s->v1->partition.index_bytes =
         smaller(s->v1->partition.index_bytes, space_index_used_end(s) - space_index_start(s));
     index_restart_log(s);

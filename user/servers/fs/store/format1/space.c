@@ -85,7 +85,7 @@ err_t space_allocate(struct store *s, uint32_t blocks, uint64_t *first)
     uint64_t slot;
     uint32_t mask = ALL_FREE, run = (1u << blocks) - 1, shift = 0;
     if (s->v1->freed_blocks) /* after a crash they would still belong to their old chunks */
-        format1_commit(s);
+        format1_sync(s);
     if (!space_index_has_room(s, false))
         return E_FULL;
     if (index_get(s, SQL_SLOT_FIND, blocks, &slot, sizeof slot))

@@ -7,7 +7,7 @@
  * 1. A checkpoint flushes its pages and its bitmap before it writes a superblock that names them.
  * 2. It flushes the first superblock before it writes the others, so a power cut cannot tear them all.
  * 3. Until all superblocks are flushed, neither the log nor a released block is reused. Any one of the superblocks
- *    therefore leads to every commit.
+ *    therefore leads to every sync.
  * 4. Each checkpoint has a new salt, which invalidates the old log without erasing it.
  * 5. A mount takes the newer of the first two superblocks, or the third if both are bad. It copies that superblock
  *    over the others before it allocates a block. It then replays the log, takes a checkpoint and repairs the flaws. */

@@ -4,7 +4,7 @@
  *
  * A store that was converted from format 1 has the second log after the first, and no third superblock.
  *
- * 1. No write touches a block that the last checkpoint or an acknowledged commit needs. Blocks that a change releases
+ * 1. No write touches a block that the last checkpoint or an acknowledged sync needs. Blocks that a change releases
  *    become free with the next checkpoint.
  * 2. Superblocks, pages and the log have two copies. A bad sector therefore costs at most the bodies on it.
  * 3. A page's checksum is in its parent, so a lost or misplaced write is noticed. The parent also knows which ids a
@@ -157,7 +157,7 @@ struct format2 {
     struct array flaws;
     struct array lost; /* struct child: pages of which both copies are bad */
 
-    struct array group; /* the changes since the last commit, as they will be logged */
+    struct array group; /* the changes since the last sync, as they will be logged */
     uint32_t log_used, log_groups;
 
     struct new_pages new_pages;

@@ -1,13 +1,13 @@
-/* This file writes and replays the write-ahead log, which makes a commit durable without a checkpoint.
+/* This file writes and replays the write-ahead log, which makes a sync durable without a checkpoint.
  *
- * A *group* holds the changes of one commit and the state of the store. Groups are numbered from 0 after each
+ * A *group* holds the changes of one sync and the state of the store. Groups are numbered from 0 after each
  * checkpoint, and are valid only with that checkpoint's *salt* in their checksum. A write is *torn* if a power cut
  * interrupted it. A store is *in doubt* if it may have lost what it acknowledged (doubt.c).
  *
  * 1. A group starts on a new block and is written to both copies of the log, with one flush. One good copy is enough
  *    for the replay. If the group does not fit or a copy cannot be written, the caller takes a checkpoint instead.
  * 2. A group is written only after the one before it is durable. A group that is missing before a valid one was
- *    therefore committed, and puts the store in doubt. The store is also in doubt if neither copy of the block after
+ *    therefore synced, and puts the store in doubt. The store is also in doubt if neither copy of the block after
  *    the last group can be read. Anything else after the last group counts as a torn write. If both copies of the
  *    last group were in fact damaged later, only the store's mark can show it (mark.c).
  * 3. The data of a chunk shares the flush of its group. The last group's chunks may thus be torn, so the replay

@@ -142,7 +142,7 @@ static err_t admit(struct store *s, uint64_t body_blocks, uint64_t must_stay_fre
     }
 }
 
-/* A checkpoint in the middle of a commit saves that commit's stamp. A later change needs a higher stamp, or the mark
+/* A checkpoint in the middle of a sync saves that sync's stamp. A later change needs a higher stamp, or the mark
  * could not show that the change was lost. */
 static void change(struct store *s, enum table table, struct buffer *cell)
 {
@@ -256,9 +256,9 @@ static struct usage usage(struct store *s)
                           record_count(v2, TABLE_REGISTERS), record_count(v2, TABLE_CHUNKS)};
 }
 
-/* The index shrinks only in a checkpoint, so a commit that empties much of it takes one. So does one that releases
+/* The index shrinks only in a checkpoint, so a sync that empties much of it takes one. So does one that releases
  * unreadable blocks: the saved bitmap keeps them in use, whereas a replay of the log would free them. */
-static void commit(struct store *s)
+static void sync_changes(struct store *s)
 {
     const struct format2 *v2 = s->v2;
     bool shrinks = false;
@@ -283,4 +283,4 @@ static void read_ahead(struct store *s, uint64_t chunk)
     buffer_drop(cell);
 }
 
-const struct format format2 = {2, get, put, remove_record, list, usage, commit, format2_close, read_ahead};
+const struct format format2 = {2, get, put, remove_record, list, usage, sync_changes, format2_close, read_ahead};

@@ -9,7 +9,7 @@
  * 2. Each page is written to two different blocks, which are allocated from opposite ends of the disk and read back
  *    (new_pages.c).
  * 3. A copy is used only if it matches the checksum in its parent, or for a root, in the superblock.
- * 4. A read that finds a flaw records it, and the next commit replaces the page.
+ * 4. A read that finds a flaw records it, and the next sync replaces the page.
  * 5. A lost page reads as empty, but the ids that it covers are first put in doubt (doubt.c). The page is not read
  *    again, even if its sectors recover. */
 #include "store/drives.h"
@@ -68,7 +68,7 @@ static void note_flaw(struct store *s, const struct node *node)
     }
     array_add(&s->v2->flaws, SLICE_OF(flaw));
     s->drive->sweep.progress.corrupt++;
-    store_change_state(s); /* the commit mends it */
+    store_change_state(s); /* the sync mends it */
 }
 
 /* A lost page stays lost, because the blocks that it names may be reused. */

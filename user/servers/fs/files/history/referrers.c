@@ -1,46 +1,46 @@
-#include "files/history/holders.h"
+#include "files/history/referrers.h"
 #include "files/history/versions.h"
 #include "store/chunks.h"
 
 struct walk {
     struct fs *fs;
-    const struct array *holders;
+    const struct array *referrers;
     const struct inode *measured; /* NULL: it deletes */
     uint64_t bytes;
 };
 
 /* Takes the value. */
-static err_t add_value(struct value *value, struct array *holders)
+static err_t add_value(struct value *value, struct array *referrers)
 {
     struct inode inode;
     const err_t err = inode_decode(value, &inode);
     if (err)
         value_drop(value);
     else
-        array_add(holders, SLICE_OF(inode));
+        array_add(referrers, SLICE_OF(inode));
     return err == E_GONE ? E_OK : err;
 }
 
-static err_t add_version(struct fs *fs, const struct version *version, struct array *holders)
+static err_t add_version(struct fs *fs, const struct version *version, struct array *referrers)
 {
     struct value *value;
     const err_t err = version_read(fs, version->chunk, &value);
     if (err)
         return version_keeper(fs->roster, *version) ? err : E_IO; /* it is not damaged, but was just released */
-    return add_value(value, holders);
+    return add_value(value, referrers);
 }
 
-err_t holders_add_all(struct fs *fs, struct value *now, struct array *holders)
+err_t referrers_add_all(struct fs *fs, struct value *now, struct array *referrers)
 {
-    TRY(add_value(value_hold(now), holders));
+    TRY(add_value(value_hold(now), referrers));
     EACH (const struct version, version, now->versions) {
         if (version_keeper(fs->roster, *version))
-            TRY(add_version(fs, version, holders));
+            TRY(add_version(fs, version, referrers));
     }
     return E_OK;
 }
 
-err_t holders_add_around(struct fs *fs, uint64_t inode, uint32_t stamp, uint32_t which, struct array *holders)
+err_t referrers_add_around(struct fs *fs, uint64_t inode, uint32_t birth_epoch, uint32_t which, struct array *referrers)
 {
     const struct version *earlier = NULL, *later = NULL;
     struct value *now;
@@ -48,7 +48,7 @@ err_t holders_add_around(struct fs *fs, uint64_t inode, uint32_t stamp, uint32_t
     EACH (const struct version, version, now->versions) {
         if (later || !version_keeper(fs->roster, *version))
             continue;
-        if (version->until <= stamp)
+        if (version->until <= birth_epoch)
             earlier = version;
         else
             later = version;
@@ -56,43 +56,43 @@ err_t holders_add_around(struct fs *fs, uint64_t inode, uint32_t stamp, uint32_t
     err_t err = E_OK;
     if (which & LATER) {
         if (later)
-            err = add_version(fs, later, holders);
+            err = add_version(fs, later, referrers);
         else
-            err = add_value(value_hold(now), holders);
+            err = add_value(value_hold(now), referrers);
     }
     if (!err && earlier && which & EARLIER)
-        err = add_version(fs, earlier, holders);
+        err = add_version(fs, earlier, referrers);
     value_drop(now);
     return err;
 }
 
-err_t holders_add_at(struct fs *fs, uint64_t inode, uint32_t snapshot, struct array *holders)
+err_t referrers_add_at(struct fs *fs, uint64_t inode, uint32_t snapshot, struct array *referrers)
 {
     struct value *now;
     err_t err = E_OK;
     TRY(record_read(fs, inode, &now));
     EACH (const struct version, version, now->versions) {
         if (version->from < snapshot && snapshot <= version->until)
-            err = add_version(fs, version, holders);
+            err = add_version(fs, version, referrers);
     }
     value_drop(now);
     return err;
 }
 
-void holders_free(struct array *holders)
+void referrers_free(struct array *referrers)
 {
-    EACH (const struct inode, holder, *holders) {
-        value_drop(holder->value);
+    EACH (const struct inode, referrer, *referrers) {
+        value_drop(referrer->value);
     }
-    array_free(holders);
+    array_free(referrers);
 }
 
-err_t holders_have(struct fs *fs, const struct array *holders, const struct chunk_header *chunk, bool *is_held)
+err_t referrers_have(struct fs *fs, const struct array *referrers, const struct chunk_header *chunk, bool *is_held)
 {
     *is_held = true;
-    EACH (const struct inode, holder, *holders) {
+    EACH (const struct inode, referrer, *referrers) {
         uint64_t referenced, base;
-        TRY(tree_find(fs, holder, chunk->level, chunk->index, &referenced));
+        TRY(tree_find(fs, referrer, chunk->level, chunk->index, &referenced));
         if (chunk_id(referenced) == chunk->id)
             return E_OK;
         TRY(chunk_base(fs, referenced, &base));
@@ -136,7 +136,7 @@ static err_t walk_trees(struct walk *w, struct subtrees trees)
             .level = (uint8_t)trees.level, .id = chunk_id(reference->id), .index = trees.index++};
         bool is_held = true;
         if (!err && at.id)
-            err = holders_have(w->fs, w->holders, &at, &is_held);
+            err = referrers_have(w->fs, w->referrers, &at, &is_held);
         if (is_held)
             continue;
         if (reference->id & CHUNK_DELTA || (at.level && !trees.is_shallow))
@@ -152,26 +152,27 @@ static err_t walk_trees(struct walk *w, struct subtrees trees)
     return err;
 }
 
-err_t holders_delete_rest(struct fs *fs, const struct array *holders, struct subtrees trees)
+err_t referrers_delete_rest(struct fs *fs, const struct array *referrers, struct subtrees trees)
 {
-    return walk_trees(&(struct walk){.fs = fs, .holders = holders}, trees);
+    return walk_trees(&(struct walk){.fs = fs, .referrers = referrers}, trees);
 }
 
-err_t holders_measure_rest(struct fs *fs, const struct array *holders, const struct inode *inode, uint64_t *bytes)
+err_t referrers_measure_rest(struct fs *fs, const struct array *referrers, const struct inode *inode, uint64_t *bytes)
 {
-    struct walk w = {fs, holders, inode, 0};
+    struct walk w = {fs, referrers, inode, 0};
     TRY(walk_trees(&w, subtrees_of(inode)));
     *bytes += w.bytes;
     return E_OK;
 }
 
-void holders_delete_contents(struct fs *fs, const struct inode *inode, const struct value *written)
+void referrers_delete_contents(struct fs *fs, const struct inode *inode, const struct value *written)
 {
     ASSERT(!written->payload.bytes);
-    struct array holders = {0};
+    struct array referrers = {0};
     if (!inode->roots.bytes)
         return;
-    if (!written->versions.bytes || holders_add_around(fs, written->id, written->stamp, EARLIER, &holders) == E_OK)
-        (void)holders_delete_rest(fs, &holders, subtrees_of(inode));
-    holders_free(&holders);
+    if (!written->versions.bytes ||
+        referrers_add_around(fs, written->id, written->birth_epoch, EARLIER, &referrers) == E_OK)
+        (void)referrers_delete_rest(fs, &referrers, subtrees_of(inode));
+    referrers_free(&referrers);
 }
