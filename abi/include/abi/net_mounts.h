@@ -10,6 +10,7 @@
 #define NET_MOUNT_NAME_MAX   24u
 #define NET_MOUNT_HOST_MAX   253u
 #define NET_MOUNT_EXPORT_MAX 1023u
+#define NET_SITE_PATH_MAX    127u
 #define NET_MOUNT_PATH_BYTES (NET_MOUNT_NAME_MAX + 6u) /* of /net/NAME, with the ending 0 */
 
 /* The files of a mount have this device plus the mount's number, which is below NET_MOUNTS_MAX. */

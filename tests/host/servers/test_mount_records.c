@@ -40,15 +40,13 @@ static void test_the_format_of_level_8(void)
 
 static void test_a_table_that_cannot_be_read(void)
 {
-    static const char *const bad[] = {"mounts 2\n1 0 rw a h /\n",
-                                      "mounts 1\n1 32 rw a h /\n",
-                                      "mounts 1\n1 0 xx a h /\n",
-                                      "mounts 1\n1 0 rw a h /",
-                                      "mounts 1\nx 0 rw a h /\n",
-                                      "mounts 1\n1 0 rw .. h /\n",
-                                      "mounts 1\n1 0 rw a/b h /\n",
-                                      "mounts 1\n99999999999999999999 0 rw a h /\n",
-                                      "m"};
+    static const char *const bad[] = {"mounts 2\n1 0 rw a h /\n",       "mounts 1\n1 32 rw a h /\n",
+                                      "mounts 1\n1 0 xx a h /\n",       "mounts 1\n1 0 rw a h /",
+                                      "mounts 1\nx 0 rw a h /\n",       "mounts 1\n1 0 rw .. h /\n",
+                                      "mounts 1\n1 0 rw a/b h /\n",     "mounts 1\n99999999999999999999 0 rw a h /\n",
+                                      "mounts 1\n1 0 at=/home a h /\n", "mounts 1\n1 0 rw,ro a h /\n",
+                                      "mounts 1\n1 0 rw,at= a h /\n",   "mounts 1\n1 0 rw,at=/a/.. a h /\n",
+                                      "mounts 1\n1 0 rw,later a h /\n", "m"};
     for (size_t i = 0; i < sizeof bad / sizeof *bad; i++) {
         load(bad[i]);
         CHECK(!mount_table_is_readable(&table) && !mount_table_next(&table, &(uint32_t){0}, &record));
@@ -76,6 +74,42 @@ static void test_bad_input(void)
         CHECK(mount_record_begin(&record, bad[i][0], bad[i][1]));
 }
 
+static void test_a_site_path_changes_only_its_own_line(void)
+{
+    struct mount_record other;
+    load("mounts 1\n7 0 rw home h /a\n12 3 ro,at=/nfs/lab lab h /b\n");
+    CHECK(mount_table_find(&table, "home", &record) && !record.site_path[0]);
+    CHECK(!mount_table_find_overlap(&table, &record, &other));
+    for (const char *const *path = (const char *[]){"/nfs", "/nfs/lab", "/nfs/lab/x", NULL}; *path; path++) {
+        CHECK(!mount_record_set_site_path(&record, *path) && mount_table_find_overlap(&table, &record, &other));
+        CHECK_STRING(other.name, "lab");
+    }
+    CHECK(!mount_record_set_site_path(&record, "/nfs/lab2//") && !mount_table_find_overlap(&table, &record, &other));
+    CHECK_EQUAL(mount_table_update(&table, &record), E_OK);
+    CHECK(mount_table_find(&table, "lab", &record) && record.flags == NET_MOUNT_READ_ONLY);
+    record.site_path[0] = 0;
+    CHECK_EQUAL(mount_table_update(&table, &record), E_OK);
+    table.text[table.bytes] = 0;
+    CHECK_STRING(table.text, "mounts 1\n7 0 rw,at=/nfs/lab2 home h /a\n12 3 ro lab h /b\n");
+    record.id++;
+    CHECK_EQUAL(mount_table_update(&table, &record), E_NOT_FOUND);
+}
+
+static void test_bad_site_paths(void)
+{
+    char longest[NET_SITE_PATH_MAX + 2] = "/";
+    static const char *const bad[] = {"",     "/",     "//",   "home", "/a//b", "/a/../tmp", "/.",
+                                      "/a b", "/a,ro", "/a:b", "/tmp", "/net/", "/data/lab", "/usr/local"};
+    CHECK(!mount_record_begin(&record, "a", "h:/"));
+    for (size_t i = 0; i < sizeof bad / sizeof *bad; i++)
+        CHECK(mount_record_set_site_path(&record, bad[i]) && !record.site_path[0]);
+    CHECK(!mount_record_set_site_path(&record, "/database"));
+    memset(longest + 1, 'x', NET_SITE_PATH_MAX - 1);
+    load("");
+    CHECK(!mount_record_set_site_path(&record, longest) && !mount_table_add(&table, &record));
+    CHECK(mount_table_is_readable(&table) && mount_record_set_site_path(&record, strcat(longest, "x")));
+}
+
 static void test_limits(void)
 {
     char name[8], source[NET_MOUNT_EXPORT_MAX + 4] = "h:";
@@ -97,6 +131,8 @@ int main(void)
     RUN(test_the_format_of_level_8);
     RUN(test_a_table_that_cannot_be_read);
     RUN(test_bad_input);
+    RUN(test_a_site_path_changes_only_its_own_line);
+    RUN(test_bad_site_paths);
     RUN(test_limits);
     return 0;
 }

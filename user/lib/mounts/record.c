@@ -7,6 +7,8 @@
 #define HEADER       "mounts 1\n"
 #define HEADER_BYTES (sizeof HEADER - 1)
 
+#define OPTIONS_BYTES (NET_SITE_PATH_MAX + 64u)
+
 _Static_assert(NET_MOUNTS_MAX <= 32, "a bit for each number");
 
 /* ---- one record ---- */
@@ -34,8 +36,22 @@ static bool has_control_character(const char *text)
 
 #define NAME_RULE "a name has 1 to 24 letters, digits, '-', '_' or '.', and begins with a letter or digit"
 
+static const char *fault_of_site_path(const char *path)
+{
+    if (path[0] != '/')
+        return "the path must be absolute";
+    if (!is_made_of(path, "/-_.+@"))
+        return "the path may contain only letters, digits and the characters /-_.+@";
+    for (const char *slash = path; slash; slash = strchr(slash + 1, '/'))
+        if (!slash[1] || slash[1] == '/' || slash[1] == '.')
+            return "no name in the path may be empty or begin with a dot";
+    return NULL;
+}
+
 static const char *fault_of(const struct mount_record *record)
 {
+    if (record->site_path[0] && fault_of_site_path(record->site_path))
+        return fault_of_site_path(record->site_path);
     if (!is_alphanumeric(record->name[0]) || !is_made_of(record->name, "-_."))
         return NAME_RULE;
     if (!is_made_of(record->host, "-_.:"))
@@ -68,6 +84,41 @@ const char *mount_record_begin(struct mount_record *record, const char *name, co
         return "the host name is too long";
     return copy_text(record->export, sizeof record->export, export, strlen(export)) ? fault_of(record)
                                                                                     : "the export's path is too long";
+}
+
+static bool is_under(const char *path, const char *directory)
+{
+    const size_t bytes = strlen(directory);
+    return bytes && strncmp(path, directory, bytes) == 0 && (!path[bytes] || path[bytes] == '/');
+}
+
+/* Shoal has these on a node or in an image, or every image needs its own. A stored record is not checked against them,
+ * so that the list can grow. */
+static bool is_reserved(const char *path)
+{
+    static const char *const tops[] = {"/bin",   "/data", "/dev",  "/etc",  "/example", "/lib",
+                                       "/lib64", "/net",  "/proc", "/sbin", "/share",   "/shoal",
+                                       "/svc",   "/sym",  "/sys",  "/tmp",  "/usr"};
+    for (size_t i = 0; i < sizeof tops / sizeof *tops; i++)
+        if (is_under(path, tops[i]))
+            return true;
+    return false;
+}
+
+const char *mount_record_set_site_path(struct mount_record *record, const char *path)
+{
+    char site_path[sizeof record->site_path];
+    size_t bytes = strlen(path);
+    while (bytes > 1 && path[bytes - 1] == '/')
+        bytes--;
+    if (!copy_text(site_path, sizeof site_path, path, bytes))
+        return "the path is longer than 127 bytes";
+    if (strcmp(site_path, "/") == 0 || is_reserved(site_path))
+        return "the system has its own files there";
+    const char *fault = fault_of_site_path(site_path);
+    if (!fault)
+        strcpy(record->site_path, site_path);
+    return fault;
 }
 
 char *mount_record_path(const struct mount_record *record, char path_out[NET_MOUNT_PATH_BYTES])
@@ -113,10 +164,29 @@ static bool take_number(const struct mount_table *table, uint32_t *at, uint64_t 
     return digits[0];
 }
 
+static bool read_options(char *options, struct mount_record *r)
+{
+    r->flags = 0;
+    r->site_path[0] = 0;
+    for (char *option = options, *next; option; option = next) {
+        next = strchr(option, ',');
+        if (next)
+            *next++ = 0;
+        if (option == options && strcmp(option, "ro") == 0)
+            r->flags |= NET_MOUNT_READ_ONLY;
+        else if (option != options && strncmp(option, "at=/", strlen("at=/")) == 0 &&
+                 strlen(option + strlen("at=")) <= NET_SITE_PATH_MAX)
+            strcpy(r->site_path, option + strlen("at="));
+        else if (option != options || strcmp(option, "rw") != 0)
+            return false;
+    }
+    return true;
+}
+
 bool mount_table_next(const struct mount_table *table, uint32_t *position, struct mount_record *record_out)
 {
     struct mount_record *r = record_out;
-    char mode[sizeof "ro"];
+    char options[OPTIONS_BYTES];
     uint64_t number;
     ASSERT(table->bytes <= sizeof table->text);
     if (!*position && (table->bytes < HEADER_BYTES || memcmp(table->text, HEADER, HEADER_BYTES) != 0))
@@ -125,14 +195,13 @@ bool mount_table_next(const struct mount_table *table, uint32_t *position, struc
         *position = HEADER_BYTES;
     uint32_t at = *position;
     if (!take_number(table, &at, &r->id) || !take_number(table, &at, &number) ||
-        !take_text(table, &at, ' ', mode, sizeof mode) || !take_text(table, &at, ' ', r->name, sizeof r->name) ||
+        !take_text(table, &at, ' ', options, sizeof options) || !take_text(table, &at, ' ', r->name, sizeof r->name) ||
         !take_text(table, &at, ' ', r->host, sizeof r->host) ||
         !take_text(table, &at, '\n', r->export, sizeof r->export))
         return false;
-    if (number >= NET_MOUNTS_MAX || (strcmp(mode, "ro") != 0 && strcmp(mode, "rw") != 0) || fault_of(r))
+    if (number >= NET_MOUNTS_MAX || !read_options(options, r) || fault_of(r))
         return false;
     r->number = (uint32_t)number;
-    r->flags = strcmp(mode, "ro") == 0 ? NET_MOUNT_READ_ONLY : 0;
     *position = at;
     return true;
 }
@@ -154,14 +223,40 @@ bool mount_table_is_readable(const struct mount_table *table)
     return position == table->bytes;
 }
 
+bool mount_table_find_overlap(const struct mount_table *table, const struct mount_record *record,
+                              struct mount_record *other_out)
+{
+    for (uint32_t position = 0; mount_table_next(table, &position, other_out);)
+        if (strcmp(other_out->name, record->name) != 0 &&
+            (is_under(record->site_path, other_out->site_path) || is_under(other_out->site_path, record->site_path)))
+            return true;
+    return false;
+}
+
 /* ---- changing it ---- */
+
+/* Replaces the text from `start` to `end` with the record's line. */
+static err_t write_line(struct mount_table *table, uint32_t start, uint32_t end, const struct mount_record *record)
+{
+    char line[MOUNT_TABLE_BYTES];
+    ASSERT(!fault_of(record));
+    base_format(line, sizeof line, "%s%llu %u %s%s%s %s %s %s\n", table->bytes ? "" : HEADER,
+                (unsigned long long)record->id, record->number, record->flags & NET_MOUNT_READ_ONLY ? "ro" : "rw",
+                record->site_path[0] ? ",at=" : "", record->site_path, record->name, record->host, record->export);
+    const uint32_t bytes = (uint32_t)strlen(line), kept = table->bytes - (end - start);
+    if (bytes > sizeof table->text - kept)
+        return E_FULL;
+    memmove(table->text + start + bytes, table->text + end, table->bytes - end);
+    memcpy(table->text + start, line, bytes);
+    table->bytes = kept + bytes;
+    return E_OK;
+}
 
 err_t mount_table_add(struct mount_table *table, struct mount_record *record)
 {
     struct mount_record other;
-    char line[MOUNT_TABLE_BYTES];
     uint32_t free_numbers = UINT32_MAX >> (32 - NET_MOUNTS_MAX);
-    ASSERT(mount_table_is_readable(table) && !fault_of(record));
+    ASSERT(mount_table_is_readable(table));
     if (mount_table_find(table, record->name, &other))
         return E_EXISTS;
     for (uint32_t position = 0; mount_table_next(table, &position, &other);)
@@ -169,15 +264,16 @@ err_t mount_table_add(struct mount_table *table, struct mount_record *record)
     if (!free_numbers)
         return E_FULL;
     record->number = (uint32_t)__builtin_ctz(free_numbers);
-    base_format(line, sizeof line, "%s%llu %u %s %s %s %s\n", table->bytes ? "" : HEADER,
-                (unsigned long long)record->id, record->number, record->flags & NET_MOUNT_READ_ONLY ? "ro" : "rw",
-                record->name, record->host, record->export);
-    const uint32_t bytes = (uint32_t)strlen(line);
-    if (bytes > sizeof table->text - table->bytes)
-        return E_FULL;
-    memcpy(table->text + table->bytes, line, bytes);
-    table->bytes += bytes;
-    return E_OK;
+    return write_line(table, table->bytes, table->bytes, record);
+}
+
+err_t mount_table_update(struct mount_table *table, const struct mount_record *record)
+{
+    struct mount_record old;
+    for (uint32_t start = HEADER_BYTES, end = 0; mount_table_next(table, &end, &old); start = end)
+        if (old.id == record->id && strcmp(old.name, record->name) == 0)
+            return write_line(table, start, end, record);
+    return E_NOT_FOUND;
 }
 
 err_t mount_table_remove(struct mount_table *table, const char *name)
