@@ -1,20 +1,20 @@
-"""Debian's nfs-ganesha in a network namespace, on a port of a test cluster's switch."""
+"""A test cluster with an NFS server on its switch: Linux's own, or Debian's nfs-ganesha in a network namespace."""
 import contextlib
 import os
 import pathlib
 import signal
 import subprocess
-import tempfile
 
 import clusters
 import pytest
 from job_cluster import Shell
 from limits import HANG_S
+from linux_nfs_server import LinuxServer
+from nfs_server import HOST, SWITCH_PORT, NfsServer
 from rack import Terminal
 from shoalcluster import paths, qemu
 from site_network import until
 
-HOST, SWITCH_PORT = "10.0.0.250", 250
 needs_root = pytest.mark.skipif(os.geteuid() != 0, reason="network namespaces need root")
 
 CONFIGURATION = """
@@ -28,15 +28,14 @@ EXPORTS = {"open": "Access_Type = RW; Squash = No_Root_Squash;",
            "sealed": "Access_Type = RO; Squash = No_Root_Squash;"}
 
 
-class NfsServer:
-    """Exports `folder`/NAME as /NAME, for each of EXPORTS, to clients on ports below 1024. It caches no attributes, so a
-    test can change the files directly. `network` is a process whose network namespace it shares; else it has its own."""
+class GaneshaServer(NfsServer):
+    """It caches no attributes. `network` is a process whose network namespace it shares; else it has its own."""
+
+    LOCK_KIND = "OFDLCK"
 
     def __init__(self, logs, network=None):
-        self.logs, self.terminals, self.ganesha, self.variables = logs, [], None, []
-        self.private = tempfile.TemporaryDirectory(prefix="shoal-nfs")
-        self.folder = pathlib.Path(self.private.name)
-        self.folder.chmod(0o755)
+        super().__init__(logs)
+        self.ganesha, self.variables = None, []
         enter = ["nsenter", "--target", str(network), "--net", "unshare"] if network else ["unshare", "--net"]
         holder = Terminal([*enter, "--mount", "cat"], os.devnull)
         self.terminals.append(holder)
@@ -59,7 +58,7 @@ class NfsServer:
         return self.terminals[-1]
 
     def plug_into(self, cluster):
-        """It becomes HOST. A QEMU without a machine relays the frames. `cluster.cut(SWITCH_PORT)` pulls the cable."""
+        """A QEMU without a machine relays the frames."""
         port = self.folder / "port"
         cluster.switch("add_port", number=SWITCH_PORT, path=str(port))
         self.shell(f"ip tuntap add eth0 mode tap; ip addr add {HOST}/24 dev eth0; ip link set eth0 up txqueuelen 10000")
@@ -73,7 +72,7 @@ class NfsServer:
         return not subprocess.run([*self.inside, "rpcinfo", "-T", "tcp", "127.0.0.1", program], capture_output=True).returncode
 
     def start(self):
-        """Also after `kill`. It needs an address other than loopback."""
+        """It needs an address other than loopback."""
         if not self.ganesha:
             self.run("rpcbind", ["rpcbind", "-f"])
             until(lambda: self.answers("portmapper"))
@@ -85,25 +84,18 @@ class NfsServer:
         self.ganesha.expect("NFS SERVER INITIALIZED")
 
     def kill(self):
-        """The host stays up, and refuses connections."""
         self.ganesha.cut_power()
 
     @contextlib.contextmanager
     def stalled(self):
-        """The server accepts requests, and answers them afterwards."""
         self.ganesha.process.send_signal(signal.SIGSTOP)
         try:
             yield
         finally:
             self.ganesha.process.send_signal(signal.SIGCONT)
 
-    def close(self):
-        for terminal in reversed(self.terminals):
-            terminal.cut_power()
-        self.private.cleanup()
 
-
-class NfsServerThatLosesPower(NfsServer):
+class NfsServerThatLosesPower(GaneshaServer):
     """A killed server loses nothing, since this machine keeps its page cache. This one loses what it has not synced.
     All files of /home must be written through it, from their start to their end."""
 
@@ -130,12 +122,16 @@ class NfsServerThatLosesPower(NfsServer):
                 os.truncate(path, path.stat().st_size - lost)
 
 
+SERVERS = {"ganesha": GaneshaServer, "linux": LinuxServer}
+with_each_server = pytest.fixture(scope="module", params=SERVERS)  # for a fixture that passes `request.param` on as `kind`
+
+
 @contextlib.contextmanager
-def cluster_with_server(name, nodes, **settings):
+def cluster_with_server(name, nodes, kind="ganesha", **settings):
     """Yields a Shell on a new cluster without mounts, and the running server. `name` is as for clusters.booted."""
     with clusters.booted(name, nodes, **settings) as cluster:
         logs = pathlib.Path(paths.build_folder(), "test", "system", name)
-        with contextlib.closing(NfsServer(logs)) as server:
+        with contextlib.closing(SERVERS[kind](logs)) as server:
             server.plug_into(cluster)
             server.start()
             yield Shell(cluster), server

@@ -8,14 +8,14 @@ import pytest
 from access_clients import Visitor, ok, run
 from images import SHELL, add_image, debian_image
 from job_cluster import Shell
-from nfs_site import HOST, SWITCH_PORT, cluster_with_server, needs_root
+from nfs_site import HOST, SWITCH_PORT, cluster_with_server, needs_root, with_each_server
 
 pytestmark = needs_root
 
 
-@pytest.fixture(scope="module")
-def site():
-    with cluster_with_server("test_mounts", 3, mem=256) as (shell, server):
+@with_each_server
+def site(request):
+    with cluster_with_server("test_mounts", 3, request.param, mem=256) as (shell, server):
         shell.all_ready()
         yield shell, server
 
@@ -207,8 +207,8 @@ def test_a_task_moves_unless_it_has_a_file_open_there(sh, files):
     assert movable.finish(sh, "reader") == "ready\nhello\n"
 
 
-def test_a_task_with_a_named_pipe_there_does_not_move(sh: Shell, files: Path) -> None:
-    os.mkfifo(files / "pipe")
+def test_a_task_with_a_named_pipe_there_does_not_move(sh: Shell, server, files: Path) -> None:
+    server.shell(f"mkfifo {files}/pipe")
     (files / "pipe").chmod(0o666)
     movable.start(sh, "piped", f"sh -c 'exec 3<>/net/open/pipe; echo ready; {movable.waiting('piped')}'")
     target = sh.running("piped", 1)[0] % 3 + 1

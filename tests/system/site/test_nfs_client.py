@@ -1,4 +1,4 @@
-"""The NFS client against nfs-ganesha: what programs see, and what the server has after its faults."""
+"""The NFS client against each server: what programs see, and what the server has after its faults."""
 import hashlib
 import os
 import random
@@ -9,14 +9,14 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 from access_clients import TOP, Visitor, ok
 from limits import HANG_S
-from nfs_site import HOST, cluster_with_server, needs_root
+from nfs_site import HOST, cluster_with_server, needs_root, with_each_server
 
 pytestmark = needs_root
 
 
-@pytest.fixture(scope="module")
-def site():
-    with cluster_with_server("test_nfs_client", 2, mem=256) as (shell, server):
+@with_each_server
+def site(request):
+    with cluster_with_server("test_nfs_client", 2, request.param, mem=256) as (shell, server):
         shell(f"access site set root 0 0 --allow-root && mount add open {HOST}:/open")
         shell.until(lambda: "open" in shell("ls /net", 2), "both nodes have the mount")
         yield shell, server
@@ -45,18 +45,14 @@ class Folder:
 
 @pytest.fixture
 def here(sh, server, request):
-    return Folder(sh, server, request.node.name[5:40])
+    return Folder(sh, server, request.node.originalname[5:40])
 
 
 def md5(data):
     return hashlib.md5(data).hexdigest()
 
 
-def has_unread_calls(server):
-    return any(int(line.split()[0]) for line in server.shell("ss -Htn state established sport = 2049").splitlines())
-
-
-def test_files_and_listings_are_the_servers(here):
+def test_files_and_listings_are_the_servers(server, here):
     data = random.Random(1).randbytes(3_000_001)
     (here.real / "large").write_bytes(data)
     (here.real / "link").symlink_to("large")
@@ -66,9 +62,8 @@ def test_files_and_listings_are_the_servers(here):
         (here.real / "many" / name).touch()
     assert here("md5sum link").split()[0] == md5(data)
     assert here("ls many | md5sum").split()[0] == md5("".join(f"{name}\n" for name in sorted(names)).encode())
-    real = (here.real / "large").stat()
-    assert here("stat -c '%s %i %Y' large; cd many; pwd -P").split() == [
-        str(real.st_size), str(real.st_ino), str(int(real.st_mtime)), f"{here.path}/many"]
+    real = server.shell(f"stat -c '%s %i %Y' {here.real}/large").split()
+    assert here("stat -c '%s %i %Y' large; cd many; pwd -P").split() == [*real, f"{here.path}/many"]
     here("cp large copy && rm -r many && touch -d '2001-02-03 04:05:06Z' copy && chmod 640 copy && echo more >>large")
     assert (here.real / "copy").read_bytes() == data and (here.real / "large").read_bytes() == data + b"more\n"
     copy = (here.real / "copy").stat()
@@ -129,10 +124,13 @@ def test_a_linux_program_loads_its_libraries_from_the_mount(here):
 def test_a_removed_file_stays_open_here_and_is_stale_elsewhere(here):
     text = here("mkdir d; echo kept >d/f; { rm d/f; ls -A d | cut -c1-4; cat; } <d/f; rmdir d")
     assert text.split() == [".nfs", "kept"]
-    assert "Stale" in here("echo gone >f; { on 2 rm f </dev/null; cat; } <f", status=1)
+    (here.real / "f").write_text("gone\n")  # Linux's server keeps a file open for some seconds after a WRITE
+    assert "Stale" in here("{ on 2 rm f </dev/null; cat; } <f", status=1)
 
 
-def test_locks_exclude_other_nodes(here):
+def test_locks_exclude_other_nodes(server, here):
+    if server.LOCK_KIND == "POSIX":
+        pytest.xfail("Linux's lock manager does not name a lock's holder")
     assert here(": >lock; flock lock on 2 sh -c 'flock -n lock echo wrong || echo busy'; on 2 flock -n lock echo free"
                 ).split() == ["busy", "free"]
     count = "for i in 1 2 3 4 5; do sqlite3 -cmd '.timeout 100000' db 'update t set n = n + 1'; done"
@@ -162,7 +160,7 @@ def test_no_write_is_lost_when_the_server_is_killed(sh, server, here):
         for begun, end in (lambda: copy.stat().st_size > len(data), "enough"), ((here.real / "5").exists, "done"):
             sh.until(begun, "it is writing")
             with server.stalled():
-                sh.until(lambda: has_unread_calls(server), "calls are in flight")
+                sh.until(server.has_unread_calls, "calls are in flight")
                 server.kill()
             (here.real / end).touch()
             server.start()

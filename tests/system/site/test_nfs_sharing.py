@@ -6,14 +6,14 @@ import pytest
 from access_clients import Api, Visitor, ok, run
 from clusters import booted
 from job_cluster import Shell
-from nfs_site import HOST, cluster_with_server, needs_root
+from nfs_site import HOST, cluster_with_server, needs_root, with_each_server
 
 pytestmark = needs_root
 
 
-@pytest.fixture(scope="module")
-def site():
-    with cluster_with_server("test_nfs_sharing", 3, mem=256) as (shell, server):
+@with_each_server
+def site(request):
+    with cluster_with_server("test_nfs_sharing", 3, request.param, mem=256) as (shell, server):
         server.kill()
         server.shell(f"mount -t tmpfs -o size=1m none {server.folder}/home")
         server.start()
@@ -64,10 +64,10 @@ def test_a_run_does_not_overwrite_the_results_that_were_moved_away(alice, files)
     assert [(files / f"run{i}/result").read_text() for i in "123"] == ["1\n", "2\n", "3\n"]
 
 
-def test_the_server_decides_who_may_open_a_named_pipe(alice: Visitor, files: Path) -> None:
+def test_the_server_decides_who_may_open_a_named_pipe(site, alice: Visitor, files: Path) -> None:
     """The cluster knows neither the pipes' owner nor their group, which is alice's at the site."""
     for name, mode in ("shared", 0o660), ("readable", 0o640):
-        os.mkfifo(files / name)
+        site[1].shell(f"mkfifo {files / name}")
         os.chown(files / name, 4242, 100)
         (files / name).chmod(mode)
     assert ok(alice("cd /net/open; echo through >shared & cat shared; wait")) == "through\n"
@@ -126,7 +126,9 @@ def test_a_backup_has_the_mounts_the_site_ids_and_the_relay(sh, alice, logs):
     assert all(word in restored for word in ("/net/small", "1001", "site.test"))
 
 
-def test_the_lock_of_a_crashed_node_ends_when_the_node_returns(sh, files):
+def test_the_lock_of_a_crashed_node_ends_when_the_node_returns(site, sh, files):
+    if site[1].LOCK_KIND == "POSIX":
+        pytest.xfail("Linux's lock manager does not name a lock's holder")
     sh.cluster.type(3, "flock /net/open/lock sh -c 'touch /net/open/held; sleep 1000' &\r")
     sh.until((files / "held").exists, "the lock is held")
     sh("flock -n /net/open/lock true", status=1)

@@ -1,0 +1,71 @@
+"""What the tests can do with either NFS server."""
+import abc
+import contextlib
+import os
+import pathlib
+import tempfile
+from typing import NamedTuple
+
+HOST, SWITCH_PORT = "10.0.0.250", 250
+EXPORT_NAMES = ("open", "home", "sealed")
+
+
+class Lock(NamedTuple):
+    path: str  # as "open/file", or the inode's number if the file has no name
+    is_exclusive: bool
+    first: int
+    last: int | None  # None is the end of the file
+
+
+class NfsServer(abc.ABC):
+    """Exports `folder`/NAME as /NAME to clients on ports below 1024. `home` squashes root, and `sealed` is read-only.
+    A test can change the files directly."""
+
+    LOCK_KIND: str  # of its locks in /proc/locks
+
+    def __init__(self, logs):
+        self.logs, self.terminals = logs, []
+        self.private = tempfile.TemporaryDirectory(prefix="shoal-nfs")
+        self.folder = pathlib.Path(self.private.name)
+        self.folder.chmod(0o755)
+
+    @abc.abstractmethod
+    def shell(self, script):
+        """Runs on the server's host, where `folder` has the same path."""
+
+    @abc.abstractmethod
+    def plug_into(self, cluster):
+        """It becomes HOST. `cluster.cut(SWITCH_PORT)` pulls the cable."""
+
+    @abc.abstractmethod
+    def start(self):
+        """Also after `kill`. There is no grace period."""
+
+    @abc.abstractmethod
+    def kill(self):
+        """The server forgets its locks. Its host stays up, and refuses connections."""
+
+    @abc.abstractmethod
+    def stalled(self) -> contextlib.AbstractContextManager:
+        """The server accepts requests, and answers them afterwards."""
+
+    def has_unread_calls(self):
+        return any(int(line.split()[0]) for line in self.shell("ss -Htn state established sport = 2049").splitlines())
+
+    def locks(self):
+        """The record locks that the server's kernel has on the exported files, in the order of their paths."""
+        exports = " ".join(f"{name}/" for name in EXPORT_NAMES)
+        devices = set(map(int, self.shell(f"cd {self.folder}; stat -c %d {exports}").split()))
+        found = []
+        for line in self.shell("cat /proc/locks").splitlines():
+            *_, kind, _, mode, _, file, first, last = line.split()
+            major, minor, inode = file.split(":")
+            if kind == self.LOCK_KIND and os.makedev(int(major, 16), int(minor, 16)) in devices:
+                path = self.shell(f"cd {self.folder}; find {exports} -inum {inode} | head -n 1").strip() or inode
+                found.append(Lock(path, mode == "WRITE", int(first), None if last == "EOF" else int(last)))
+        return sorted(found, key=lambda lock: lock[:3])
+
+    def close(self):
+        for terminal in reversed(self.terminals):
+            terminal.cut_power()
+        self.private.cleanup()
