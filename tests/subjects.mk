@@ -76,6 +76,7 @@ TESTS_BY_PATH += \
   user/bin/shoal/slurm/%=host/cli,host/large_job,slurm,workflows \
   user/bin/shoal/jobs/%=host/cli,system,jobs,slurm,moves,images,debugging \
   user/lib/control/jobs/%,user/lib/control/logs/%,user/lib/control/submit/%=units,jobs,slurm,access \
+  user/bin/mover/nfs/%=site \
   user/bin/mover/%=units,sim,moves,checkpoints,linux-moves,releases \
   lib/agent/%,user/bin/shoal/steps/%=units,sim,slurm,mpi,full-nodes \
   user/bin/mpi-rank/%,user/lib/mpi/%=units,mpi,mpi-debian-13

@@ -28,3 +28,6 @@ op release_lock 5 "For the admin role. The client releases the NLM locks of this
   in  u32 user
   in  bytes file[64]
   fail E_ACCESS, E_BUSY, E_NOT_FOUND
+
+op started 6 "The mounts whose clients this node has started, with one bit for each number"
+  out u32 numbers

@@ -196,17 +196,6 @@ def test_a_home_on_an_export_that_squashes_root(sh, server, alice, debian, tmp_p
     sh("mount remove home")
 
 
-def test_a_task_moves_unless_it_has_a_file_open_there(sh, files):
-    movable.start(sh, "holder", f"sh -c 'exec 3</net/open/hello; echo ready; {movable.waiting('holder')}'")
-    target = sh.running("holder", 1)[0] % 3 + 1
-    assert "uses /net/open/hello, and an open file" in sh(f"job move holder {target}", status=1)
-    movable.finish(sh, "holder")
-    reading = "read word </net/open/hello"
-    movable.start(sh, "reader", f"sh -c '{reading}; echo ready; {movable.waiting('reader')}; {reading}; echo $word'")
-    movable.move_on(sh, "reader")
-    assert movable.finish(sh, "reader") == "ready\nhello\n"
-
-
 def test_a_task_with_a_named_pipe_there_does_not_move(sh: Shell, server, files: Path) -> None:
     server.shell(f"mkfifo {files}/pipe")
     (files / "pipe").chmod(0o666)

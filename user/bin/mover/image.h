@@ -8,6 +8,7 @@
 #include <abi/file_event.h>
 #include <abi/recovery.h>
 #include <abi/saved.h>
+#include <abi/saved_net.h>
 #include <abi/saved_watch.h>
 #include <abi/topology.h>
 
@@ -48,6 +49,7 @@ enum record_kind {
     RECORD_PROXY,       /* level 6. Of an open file or a socket: struct file_attributes of its name in /data */
     RECORD_PACKETS,     /* level 7. Of a pipe: all its struct pipe_packet */
     RECORD_SENDER,      /* level 7. Of a socket: struct saved_sender */
+    RECORD_NET_FILE,    /* level 9. Of an endpoint of an NFS mount, in place of RECORD_FILE: struct saved_net_file */
     RECORD_KINDS
 };
 
@@ -85,7 +87,8 @@ enum memory_role {
     MEMORY_FIXED,   /* the contents of a file, which never change, and for which the task does not pay */
     MEMORY_PINNED,  /* an IPC buffer */
     MEMORY_OF_NODE, /* shared mappings of one of the task's files show it */
-    MEMORY_OF_DATA  /* version 2: those of a file in /data */
+    MEMORY_OF_DATA, /* version 2: those of a file in /data */
+    MEMORY_OF_NET   /* level 9: those of a file on NFS, which cannot store */
 };
 
 struct memory_record {

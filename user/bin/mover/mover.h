@@ -13,6 +13,7 @@
 #include <sched/spec.h>
 
 #include "data_steps.h"
+#include "nfs_steps.h"
 #include "records.h"
 
 /* ---- main.c ---- */
@@ -165,6 +166,7 @@ struct object {
     uint32_t references; /* from the tree */
     enum memory_role role;
     bool has_handle, has_live_view; /* of Memory: a region would show what others store */
+    bool has_storing_view;          /* and one could store to it */
     uint32_t watches;
 };
 
@@ -207,6 +209,7 @@ void objects_save_fixed(void); /* they do not change, so the task may run meanwh
 void objects_clear(void);
 
 void endpoints_save(void);
+void require_own(const struct object *o, const char *what); /* else it tries again, with that reason */
 void nodes_save(bool with_records, bool with_contents);
 
 /* ---- restore.c, and its parts restore_files.c and restore_endpoints.c ---- */
@@ -227,10 +230,6 @@ handle_t proxy_restore(uint64_t id, handle_t reference);
 
 handle_t queue_restore(const struct saved_file *saved); /* these two: queues.c */
 void queues_finish(void);
-
-/* net_mounts.c */
-bool net_mount_save(const struct object *o); /* false: no mount's client serves it */
-handle_t net_mount_restore(uint32_t number, uint32_t user);
 
 void sockets_note_pause(void); /* in the log of a task that may have missed datagrams */
 void sockets_create(void);

@@ -28,6 +28,7 @@ static const uint32_t least_bytes[RECORD_KINDS] = {
     [RECORD_LOCK] = sizeof(struct saved_lock),
     [RECORD_CONNECTION] = sizeof(struct saved_connection),
     [RECORD_DATA_FILE] = sizeof(struct data_file),
+    [RECORD_NET_FILE] = sizeof(struct saved_net_file),
 };
 
 static bool is_server(uint32_t server)
@@ -45,6 +46,8 @@ static bool has_valid_fields(const struct record *r)
         return memchr(((const struct saved_file *)fields)->path, 0, SAVED_PATH_BYTES);
     case RECORD_DATA_FILE:
         return memchr(((const struct data_file *)fields)->path, 0, DATA_PATH_BYTES);
+    case RECORD_NET_FILE:
+        return memchr(((const struct saved_net_file *)fields)->path, 0, SAVED_PATH_BYTES);
     case RECORD_ENDPOINT:
         return is_server(((const struct endpoint_record *)fields)->server);
     default:

@@ -124,6 +124,8 @@ static handle_t memory_for(const struct memory_record *m)
 {
     if (m->role == MEMORY_OF_DATA)
         return data_memory_restore(m->object.serial, mover.journaled ? mover.base : 0);
+    if (m->role == MEMORY_OF_NET)
+        return nfs_memory_restore(m->object.serial);
     if (m->role == MEMORY_OF_NODE)
         return node_memory(m->object.serial);
     return restore_memory(m);
@@ -290,6 +292,7 @@ static void read_image(void)
 void task_restore(void)
 {
     read_image();
+    nfs_files_restore();
     if (mover.journaled && !mover.is_exact)
         undo_prepare(mover.base);
     data_files_restore();

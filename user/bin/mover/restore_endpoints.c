@@ -139,7 +139,7 @@ static handle_t restore_service(const struct endpoint_record *e)
 {
     const uint32_t task_user = mover.owner == OWNER_ADMIN ? badge_user(e->badge) : mover.owner;
     if (e->server >= TO_FIRST_MOUNT)
-        return net_mount_restore(e->server - TO_FIRST_MOUNT, task_user);
+        return nfs_client_restore(e->server - TO_FIRST_MOUNT, task_user);
     const uint32_t user = e->server > TO_PROCESSES ? OWNER_ADMIN : task_user;
     const handle_t service = server_for(e->server, user);
     must(service ? E_OK : E_NOT_FOUND, "find a server that the task uses");

@@ -252,6 +252,20 @@ static uint32_t plain_op(uint32_t op)
     return plain == NAMES_OP_OPEN || plain == DIRECTORY_OP_OPEN_AT ? plain : op;
 }
 
+static bool calls_nfs(handle_t process, const struct captured_thread *t, enum server_kind server)
+{
+    struct captured_handle h;
+    if (!t->callee || server != SERVERS)
+        return false;
+    const struct sys_result copy =
+        kernel(OP_CAPTURE_HANDLE, process, t->registers.rdi % (1u << HANDLE_INDEX_BITS), (uint64_t)&h, true);
+    if (copy.err)
+        return false;
+    const bool is_nfs = nfs_serves((handle_t)copy.value);
+    os_handle_close((handle_t)copy.value);
+    return is_nfs;
+}
+
 /* NULL: the thread has stopped. Otherwise what it does, if that has taken too long. */
 static const char *stop_thread(handle_t process, uint64_t n, const struct captured_thread *t)
 {
@@ -264,6 +278,8 @@ static const char *stop_thread(handle_t process, uint64_t n, const struct captur
     const enum server_kind server = t->callee ? server_of(t->callee, output.badge) : SERVERS;
     if (t->position == THREAD_IS_WAITING || is_repeatable(server, op))
         (void)kernel(OP_CAPTURE_REWIND, process, n, 0, 0);
+    else if (waited_ms > FOREIGN_CALL_MS && op != FILE_OP_LOCK && calls_nfs(process, t, server))
+        return waited_ms > CALL_MS ? "waits for an NFS server" : "";
     else if (t->callee && (server > TO_PROCESSES || server == TO_NET || op == FILE_OP_LOCK) &&
              waited_ms > FOREIGN_CALL_MS)
         return describe_wait(server, op);
@@ -348,6 +364,7 @@ static void capture_tree(bool final)
     for (size_t i = 0; i < process_count; i++)
         process_save(processes[i].handle, processes[i].budget);
     data_files_forget();
+    nfs_files_begin();
     endpoints_save();
     nodes_save(true, capture.final);
     for (size_t i = 0; i < process_count; i++)
@@ -437,6 +454,7 @@ void task_save(uint64_t ran_ms)
     struct rounds rounds = {0};
     capture_tree(false);
     thaw();
+    nfs_files_try();
     prepare_files();
     pages_begin_saving();
     copy_early();

@@ -16,7 +16,7 @@
 
 static struct map pipe_ends, pipe_ends_found, layers;
 
-static void require_own(const struct object *o, const char *what)
+void require_own(const struct object *o, const char *what)
 {
     if (o->info.holders > o->references)
         try_again(what); /* a server may be about to close its own handle */
@@ -299,7 +299,7 @@ static void save_endpoint(const struct object *o)
     const enum server_kind server = server_of(o->info.serial, badge);
     const bool is_service = server > TO_PROCESSES || (server < TO_PROCESSES && (!badge || badge & BADGE_USER_ROLE));
     struct answer a;
-    if (server == SERVERS && net_mount_save(o))
+    if (server == SERVERS && nfs_endpoint_save(o))
         return;
     if (server == SERVERS)
         refuse_endpoint(o);

@@ -123,6 +123,7 @@ static void save_regions(handle_t process, uint64_t serial)
         if (r.pinned)
             o->role = MEMORY_PINNED;
         o->has_live_view |= !(r.flags & VM_PRIVATE) && (r.allowed || r.flags & VM_WRITE); /* else it is program text */
+        o->has_storing_view |= !(r.flags & VM_PRIVATE) && (r.flags | r.allowed) & VM_WRITE;
         add_view(o, &r);
     }
 }
@@ -189,6 +190,8 @@ static enum memory_role role_of(const struct object *o)
         return is_of_node ? MEMORY_OF_NODE : MEMORY_PINNED;
     if (data_memory_is_saved(o))
         return MEMORY_OF_DATA;
+    if (nfs_memory_is_saved(o))
+        return MEMORY_OF_NET;
     if (o->info.memory.flags & MEMORY_DMA)
         refuse("has memory for a device");
     if (is_shared && o->has_live_view && !(o->info.traits & TRAIT_SEALED))

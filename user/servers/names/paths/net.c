@@ -91,5 +91,14 @@ static err_t serve_table(struct request *r, const struct net_mounts_table_in *in
     return E_OK;
 }
 
+static err_t serve_started(struct request *r, const struct net_mounts_started_in *in,
+                           struct net_mounts_started_out *out)
+{
+    for (uint32_t number = 0; number < NET_MOUNTS_MAX; number++)
+        if (clients[number].serial)
+            out->numbers |= 1u << number;
+    return E_OK;
+}
+
 const struct net_mounts_server net_handlers = {
-    .attach = serve_attach, .identify = serve_identify, .table = serve_table};
+    .started = serve_started, .attach = serve_attach, .identify = serve_identify, .table = serve_table};

@@ -80,6 +80,7 @@ err_t locks_set(struct opened *file, struct vfs_lock wanted, bool waits);
 /* Replaces the lock with one that conflicts, or sets its type to FILE_UNLOCKED. */
 err_t locks_test(struct opened *file, struct vfs_lock *lock);
 void locks_close(struct opened *file);
+bool locks_are_held(const struct opened *file);
 /* Whether the server has forgotten a lock that was taken through this file. */
 bool locks_are_lost(const struct opened *file);
 /* Blocks until the locks taken through this file are confirmed. E_IO if one is lost. */

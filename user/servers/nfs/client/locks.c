@@ -537,6 +537,11 @@ static struct held *held_through(const struct opened *file, bool must_be_lost)
     return NULL;
 }
 
+bool locks_are_held(const struct opened *file)
+{
+    return held_through(file, false) != NULL;
+}
+
 bool locks_are_lost(const struct opened *file)
 {
     return held_through(file, true) != NULL;

@@ -23,6 +23,11 @@ bool names_is_below(const struct node *inner, const struct node *outer);       /
 /* Appends the path from the root, which is empty for the root. E_TOO_LONG, E_NO_ENTRY. */
 err_t names_append_path(const struct node *node, char *path, size_t capacity);
 
+/* ---- handles.c ---- */
+
+/* Blocks. `path` is where the file was last seen, from the root. E_STALE: it is gone. */
+err_t handles_find(const nfs_fh3 *handle, const char *path, const struct identity *who, struct node **node_out);
+
 /* ---- changes.c. All block. ---- */
 
 struct name {

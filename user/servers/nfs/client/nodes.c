@@ -262,7 +262,7 @@ err_t node_call(struct node *node, const struct identity *who, const struct proc
 
 bool node_is_fresh(const struct node *node)
 {
-    return !node->is_expired && host_now() - node->heard_ns < node->trust_ns;
+    return !node->is_expired && node->heard_ns >= the_mount.expired_ns && host_now() - node->heard_ns < node->trust_ns;
 }
 
 err_t node_fetch_attributes(struct node *node, const struct identity *who)

@@ -75,6 +75,7 @@ struct mount {
     uint32_t read_bytes, write_bytes, listing_bytes;
     uint64_t file_bytes_max;
     struct link link;
+    uint64_t expired_ns; /* older attributes must be fetched again */
 };
 
 extern struct mount the_mount;

@@ -9,6 +9,8 @@
 
 static struct hash_link *buckets[4093];
 static struct hash_table files = {buckets, sizeof buckets / sizeof *buckets, 0};
+static struct list closing = LIST_INIT(closing);
+static pthread_cond_t has_closed = PTHREAD_COND_INITIALIZER;
 
 /* An error that nobody was told of goes to the next opener, as on Linux. A write does not fail for it. */
 struct opened *opened_create(struct node *node, const struct client *client, uint32_t flags)
@@ -47,9 +49,13 @@ void opened_release(struct opened *o)
         return;
     const struct caller *caller = client_work_for(NULL);
     hash_remove(&files, &o->by_id);
+    list_append(&closing, &o->in_closing);
     locks_close(o);
-    if (o->flags & OPEN_WRITE && o->node->storer)
+    if (o->task || (o->flags & OPEN_WRITE && o->node->storer))
         (void)writes_flush(o->node);
+    list_remove(&o->in_closing);
+    if (o->task)
+        pthread_cond_broadcast(&has_closed);
     if (o->flags & OPEN_WRITE) {
         appends_hurry(o->node);
         writes_hurry(o->node);
@@ -60,6 +66,21 @@ void opened_release(struct opened *o)
     pthread_cond_destroy(&o->gate.opened);
     node_end_use(o->node);
     free(o);
+}
+
+static bool is_closing(uint64_t task)
+{
+    for (const struct list *item = closing.next; item != &closing; item = item->next)
+        if (container_of(item, struct opened, in_closing)->task == task)
+            return true;
+    return false;
+}
+
+err_t opened_await_closed(uint64_t task)
+{
+    while (is_closing(task))
+        TRY(client_wait(&has_closed));
+    return E_OK;
 }
 
 void opened_end_all(void)

@@ -21,6 +21,8 @@ struct opened {
     struct reader reader;
     struct listing listing;
     uint32_t errors_at_write, errors_at_sync; /* how many of the node's write errors each call has reported */
+    uint64_t task;                            /* the movable task that has last written through it, or 0 */
+    struct list in_closing;
 };
 
 /* Who makes a request. */
@@ -34,6 +36,8 @@ struct client {
 struct opened *opened_create(struct node *node, const struct client *client, uint32_t flags);
 struct opened *opened_hold(uint64_t id);
 void opened_release(struct opened *o);
+/* Until the writes are durable that a movable task has made through files which are closed. */
+err_t opened_await_closed(uint64_t task);
 /* For the end of the process: releases all locks, and removes the files that were only still open. */
 void opened_end_all(void);
 

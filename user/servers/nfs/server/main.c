@@ -181,6 +181,8 @@ static err_t dispatch_for_path(const struct service *service, struct request *r)
 static err_t dispatch_to(const struct service *service, struct request *r)
 {
     const bool is_file = r->badge && !(r->badge & BADGE_USER_ROLE);
+    if (service->number == CAPTURE_SERVICE && !is_removed)
+        return service->dispatch(service->handlers, r);
     if (is_file != (service->number == FILE_SERVICE || service->number == DIRECT_READ_SERVICE))
         return E_BAD_SYSCALL;
     if (service->number == NET_MOUNTS_SERVICE)
@@ -221,7 +223,8 @@ static void worker_thread(void *worker)
     static const struct service inner[] = {
         FILE_SERVED_BY(&file_handlers),           NAMES_SERVED_BY(&path_handlers),
         DIRECTORY_SERVED_BY(&directory_handlers), DIRECT_READ_SERVED_BY(&direct_read_handlers),
-        NET_MOUNTS_SERVED_BY(&mount_handlers),    SPECIAL_SERVED_BY(&special_handlers)};
+        NET_MOUNTS_SERVED_BY(&mount_handlers),    SPECIAL_SERVED_BY(&special_handlers),
+        CAPTURE_SERVED_BY(&capture_handlers)};
     struct service outer[sizeof inner / sizeof *inner];
     struct server server = {.endpoint = server_endpoint, .services = outer, .closed = on_closed, .context = worker};
     ((struct worker *)worker)->caller.is_waiting = is_waiting;

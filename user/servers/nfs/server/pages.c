@@ -149,6 +149,16 @@ static void tend(void *record, bool is_unused)
         drop(p);
 }
 
+uint64_t mappings_shared_serial(const struct node *node)
+{
+    return node->is_mapped ? cache_entry_serial(&node->pages->cache) : 0;
+}
+
+bool mappings_have(uint64_t serial)
+{
+    return cache_table_find(&mappings, serial) != NULL;
+}
+
 void mappings_flush(void)
 {
     for (size_t done = 0; done < cache_table_count(&mappings); done += SWEEP_ENTRIES_MAX)

@@ -2,6 +2,7 @@
 #include <abi/binds.h>
 #include <abi/xattr.h>
 #include <base/compare.h>
+#include <os/capture.h>
 #include <string.h>
 #include <vfs/locks.h>
 
@@ -38,16 +39,22 @@ static err_t on_read_bulk(struct request *r, const struct file_read_bulk_in *in,
     return lent_write(r->reply, 0, data, out->count);
 }
 
+static err_t write_bytes(struct request *r, uint64_t offset, const void *from, uint32_t bytes, uint32_t *count_out)
+{
+    file_of(r)->task = request_mark(r).task;
+    return opened_write(file_of(r), offset, from, bytes, count_out);
+}
+
 static err_t on_write(struct request *r, const struct file_write_in *in, struct file_write_out *out)
 {
-    return opened_write(file_of(r), in->offset, in->data, in->data_length, &out->written);
+    return write_bytes(r, in->offset, in->data, in->data_length, &out->written);
 }
 
 static err_t on_write_bulk(struct request *r, const struct file_write_bulk_in *in, struct file_write_bulk_out *out)
 {
     const uint32_t bytes = (uint32_t)smaller(in->data_length, IPC_LENT_MAX);
     TRY(lent_read(r->reply, 0, worker_of(r)->scratch, bytes));
-    return opened_write(file_of(r), in->offset, worker_of(r)->scratch, bytes, &out->written);
+    return write_bytes(r, in->offset, worker_of(r)->scratch, bytes, &out->written);
 }
 
 static err_t on_seek(struct request *r, const struct file_seek_in *in, struct file_seek_out *out)

@@ -49,15 +49,20 @@ static err_t path_of(const struct request *r, handle_t directory, const char *te
     return strip_mount(path);
 }
 
+err_t opened_give(struct opened *o, handle_t *handle_out)
+{
+    if (!os_handle_mint(server_endpoint, o->id, RIGHT_CALL | RIGHT_DUP | RIGHT_TRANSFER | RIGHT_INFO, handle_out))
+        return E_OK;
+    opened_release(o);
+    return E_NO_MEMORY;
+}
+
 static err_t give_opened(struct request *r, struct node *node, uint32_t flags, handle_t *handle_out)
 {
     struct opened *o = opened_create(node, &walk_of(r)->client, flags | worker_of(r)->bind);
     if (!o)
         return E_NO_MEMORY;
-    if (!os_handle_mint(server_endpoint, o->id, RIGHT_CALL | RIGHT_DUP | RIGHT_TRANSFER | RIGHT_INFO, handle_out))
-        return E_OK;
-    opened_release(o);
-    return E_NO_MEMORY;
+    return opened_give(o, handle_out);
 }
 
 static uint32_t without_bind(const struct request *r, uint32_t flags)

@@ -1,6 +1,7 @@
 /* Between the files that connect the NFS client to Shoal. Handlers run with the client's mutex. */
 #pragma once
 
+#include <idl/capture.h>
 #include <idl/direct_read.h>
 #include <idl/file.h>
 #include <idl/net_mounts.h>
@@ -47,6 +48,8 @@ err_t serve_release_lock(struct request *r, const struct net_mounts_release_lock
 extern const struct names_server path_handlers;
 extern const struct file_server file_handlers;
 extern const struct special_server special_handlers;
+/* The handle takes the caller's reference over, also after a failure. */
+err_t opened_give(struct opened *o, handle_t *handle_out);
 
 /* special.c. All block. */
 /* A handle to the proxy of a named pipe or a socket, with the access that the server grants to the walk's user. */
@@ -56,8 +59,14 @@ err_t special_open_socket(const struct walk *w, struct node *node, handle_t *soc
 /* Makes the name of a socket. */
 err_t special_bind(struct walk *w, const struct vfs_path *path, uint32_t mode, handle_t socket);
 
+/* saved.c */
+extern const struct capture_server capture_handlers;
+
 /* pages.c */
 extern const struct direct_read_server direct_read_handlers;
 err_t serve_memory(struct request *r, const struct file_memory_in *in, struct file_memory_out *out);
+/* The serial of the Memory that shared mappings of the file show, or 0. */
+uint64_t mappings_shared_serial(const struct node *node);
+bool mappings_have(uint64_t serial);
 /* Blocks. Writes the stores of all shared mappings back. */
 void mappings_flush(void);

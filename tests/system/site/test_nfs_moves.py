@@ -1,0 +1,192 @@
+"""Tasks of an account whose home is on NFS: their moves, their checkpoints, and the loss of their node."""
+import array
+import itertools
+import os
+import shlex
+from pathlib import Path
+
+import movable
+import pytest
+from access_clients import Visitor, ok, run
+from images import SHELL, add_image, debian_image
+from nfs_site import HOST, SWITCH_PORT, cluster_with_server, needs_root, with_each_server
+
+pytestmark = needs_root
+UID, GID = 1001, 2000
+NUMBERS = itertools.count()
+
+
+@with_each_server
+def site(request, tmp_path_factory):
+    with cluster_with_server("test_nfs_moves", 3, request.param, mem=256) as (sh, server):
+        sh.all_ready()
+        home = server.folder / "home/carol"
+        home.mkdir(0o700)
+        os.chown(home, UID, GID)
+        carol = Visitor(sh.cluster, tmp_path_factory.mktemp("carol"))
+        ok(sh.cluster.ssh(1, "access add-key carol --role account", carol.public))
+        sh(f"mount add home {HOST}:/home; printf 'carol:x:{UID}:{GID}::/home/carol:/bin/sh\\n# end\\n' |"
+           "access import --passwd - --homes /net/home --apply")
+        sh.until(lambda: all("/net/home" in sh("echo /net/*", node) for node in (2, 3)), "all nodes have the record")
+        ok(run("musl-gcc", "-static", "-s", Path(__file__).with_name("home_user.c"), "-o", home / "home_user"))
+        yield sh, carol, home
+
+
+class Work:
+    """A directory in the home, and a job of the same name. `real` is the directory at the server."""
+
+    def __init__(self, site, name):
+        self.sh, self.carol, home = site
+        self.name, self.real, self.path = name, home / name, f"/net/home/carol/{name}"
+        self.waiting, self.stop = movable.waiting(name), f"/data/{name}.stop"
+        self(f"mkdir {name}", "/net/home/carol")
+
+    def __call__(self, script, directory=None):
+        return ok(self.carol(f"cd {directory or self.path} && {script}"))
+
+    def put(self, name, contents):
+        (self.real / name).write_bytes(contents)
+        os.chown(self.real / name, UID, GID)
+
+    def put_inputs(self):
+        """Those of home_user.c."""
+        self.put("numbers", array.array("I", range(1 << 18)).tobytes())
+        (self.real / "many").mkdir()
+        for number in range(600):
+            (self.real / "many" / f"{number}-{'long' * 30}").touch()
+
+    def start(self, script, flags="--movable"):
+        self(f"run --job --name {self.name} {flags} sh -c {shlex.quote(script)}")
+        movable.await_output(self.sh, self.name, "ready")
+
+    def node(self):
+        return self.sh.running(self.name, 1)[0]
+
+    def move(self):
+        movable.move_on(self.sh, self.name)
+
+    def refusal(self):
+        return self.sh(f"job move {self.name} {self.node() % 3 + 1}", status=1)
+
+    def suspend(self):
+        self.sh(f"job suspend {self.name}")
+
+    def resume(self):
+        self.sh(f"job resume {self.name}")
+
+    def finish(self):
+        return movable.finish(self.sh, self.name)
+
+    def await_log(self, text):
+        self.sh.until(lambda: text in self.sh(f"job logs --all {self.name}; true"), f"the log has {text!r}")
+
+
+@pytest.fixture
+def work(site):
+    yield Work(site, f"work{next(NUMBERS)}")
+    movable.stop_all(site[0])
+
+
+# ---- moves ----
+
+def test_a_program_from_the_home_keeps_its_offsets_listings_and_mappings(work):
+    work.put_inputs()
+    work.start(f"../home_user {work.stop} read")
+    work.move()
+    work.suspend()
+    work.resume()
+    work.move()
+    assert work.finish() == "ready\nright\n"
+
+
+def test_a_program_in_an_image_keeps_its_library_from_the_home(work, tmp_path):
+    add_image(work.sh.cluster, "debian", debian_image(SHELL))
+    (tmp_path / "table.c").write_text("const int table[1 << 16] = {[60000] = 42};")
+    (tmp_path / "main.c").write_text('#include <stdio.h>\n#include <unistd.h>\nextern const int table[];\n'
+                                     'int main(int c, char **v) { puts("ready"); fflush(stdout);'
+                                     'while (access(v[1], F_OK)) usleep(100000); printf("%d\\n", table[60000]); }')
+    ok(run("cc", "-shared", "-fPIC", tmp_path / "table.c", "-o", work.real / "libtable.so"))
+    ok(run("cc", "-fPIC", tmp_path / "main.c", f"-L{work.real}", "-ltable", "-Wl,-rpath,$ORIGIN", "-o", work.real / "main"))
+    work.start(f"./main {work.stop}; cat ../{work.name}/word", "--movable --image debian")
+    work.move()
+    work.suspend()
+    for name in "main", "libtable.so":
+        (work.real / name).unlink()
+    work.put("word", b"word\n")
+    work.resume()
+    assert work.finish() == "ready\n42\nword\n"
+
+
+def test_a_writer_is_drained_and_has_each_line_once(work):
+    work.start(f"exec 3>written 4>>appended; chmod 444 written; echo ready; n=0; until [ -e {work.stop} ]; do "
+               "n=$((n + 1)); echo $n >&3; echo $n >&4; echo $n >>reopened; done; echo $n")
+    work.move()
+    node = work.node()
+    work.sh(f"nodes drain --wait {node}; nodes undrain {node}")
+    work.suspend()
+    work.resume()
+    work.node()
+    count = int(work.finish().split()[-1])
+    assert movable.row(work.sh, work.name)["moves"] == 3
+    for name in "written", "appended", "reopened":
+        assert (work.real / name).read_text().split() == [str(n + 1) for n in range(count)], name
+
+
+def test_it_follows_renamed_and_changed_files(work):
+    work("mkdir -p a/b c && printf 'one\\ntwo\\n' | tee a/b/changed >a/b/replaced && echo beside >c/beside")
+    work.start("cd a/b; exec 3<changed 4<replaced; read x <&3; read x <&4; echo ready; "
+               f"{work.waiting}; cat <&3; cat <&4; cat ../beside; /bin/pwd -P")
+    work.suspend()
+    work("mv a/b c/d && cd c/d && mv replaced ../old && echo new >replaced && printf 'ONE\\nTWO\\n3\\n' >changed")
+    work.sh("nodes drain 1")  # whose client knows the new names
+    work.resume()
+    work.node()
+    work.sh("nodes undrain 1")
+    assert work.finish().split() == ["ready", "TWO", "3", "two", "beside", f"{work.path}/c/d"]
+
+
+@pytest.mark.parametrize("change", ["replaced", "closed"])
+def test_the_attempt_is_lost_if_an_input_is(work, change):
+    work.put("input", b"old\n")
+    work.start(f"exec 3<input; echo ready; {work.waiting}; cat <&3")
+    work.suspend()
+    if change == "replaced":
+        work.put("new", b"new\n")
+        (work.real / "new").rename(work.real / "input")
+    else:
+        os.chown(work.real / "input", UID + 1, GID + 1)
+        (work.real / "input").chmod(0o600)
+    work.resume()
+    cause = "has been removed or replaced" if change == "replaced" else "is closed to its owner now"
+    work.await_log(f"{work.path}/input, which it had open, {cause}")
+
+
+@pytest.mark.parametrize("kind", ["lock", "removed", "stale", "mapping"])
+def test_a_task_stays_with_the_obstacle(work, kind):
+    work.put("numbers", bytes(1 << 20))
+    waiting = f"echo ready; {work.waiting}; echo right"
+    script, reason = {
+        "lock": (f"exec 3<numbers; flock -s 3; {waiting}", "numbers open, on which it holds a lock"),
+        "removed": (f"exec 3<numbers; rm numbers; {waiting}", "open, which has been removed"),
+        "stale": (f"exec 3<numbers; {waiting}", "numbers open, which has been removed or replaced"),
+        "mapping": (f"../home_user {work.stop} store", f"has a writable shared mapping of {work.path}/numbers")}[kind]
+    work.start(script)
+    if kind == "stale":
+        (work.real / "numbers").unlink()
+    assert reason in work.refusal()
+    assert work.finish() == "ready\nright\n"
+
+
+def test_a_silent_server_delays_the_save_and_the_restore(work):
+    sh = work.sh
+    work.put("input", b"one\ntwo\n")
+    work.start(f"exec 3<input; read x <&3; echo ready; {work.waiting}; cat <&3")
+    sh.cluster.cut(SWITCH_PORT)
+    try:
+        assert "it uses /net/home, whose server does not answer" in sh(f"job suspend {work.name}", status=1)
+        sh(f"job suspend --force {work.name}")
+        work.resume()
+        sh.until(lambda: "whose server does not answer" in sh(f"job why {work.name}"), "the restore fails")
+    finally:
+        sh.cluster.heal(SWITCH_PORT)
+    assert work.finish() == "ready\ntwo\n"
