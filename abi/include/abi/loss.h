@@ -15,7 +15,7 @@ enum reach_kind {
     REACH_CLIENT,      /* it has served a client */
     REACH_STATE,       /* it has changed a key, or other state of the cluster */
     REACH_WORK,        /* it has started a process or a job outside itself */
-    REACH_UNJOURNALED, /* it has run without a journal */
+    REACH_UNJOURNALED, /* it has run without a journal, or changed an NFS mount */
     REACH_KINDS
 };
 

@@ -136,7 +136,7 @@ static void test_a_caller_can_leave_while_the_server_is_silent(void)
 {
     struct opened *file;
     stub.is_down = true;
-    client_work_for(&(struct caller){has_left});
+    client_work_for(&(struct caller){.is_waiting = has_left});
     CHECK_EQUAL(try_open(alice, "later", OPEN_READ, &file), E_INTERRUPTED);
     client_work_for(NULL);
     CHECK_STRING(reported_reason, "stub does not answer");

@@ -205,17 +205,6 @@ def test_a_task_with_a_named_pipe_there_does_not_move(sh: Shell, server, files: 
     movable.finish(sh, "piped")
 
 
-def test_a_task_does_not_repeat_its_writes_there_after_a_loss(sh, files):
-    script = f"echo ready; {movable.waiting('first')}; echo once >>/net/open/appended; echo once; {movable.waiting('lost')}"
-    movable.start(sh, "lost", f"sh -c '{script}'", flags="--checkpoint 2s")
-    movable.await_checkpoints(sh, "lost", 1)
-    sh("touch /data/first.stop")
-    sh.until(lambda: "has used /net/open" in sh("job why lost"), "it has written, and takes no more checkpoints")
-    sh("service stop fs", sh.running("lost", 1)[0])
-    sh.until(lambda: "it has used a writable NFS mount" in sh("job logs --all lost; true"), "the attempt is lost")
-    sh("job stop lost; true")
-
-
 def test_a_dead_server_stalls_only_its_users_and_they_can_be_killed(sh, alice, files, debian):
     folder = folder_in(files, "stalled")
     sh("run --job --name stuck --hold --directory /net/open/stalled --output out echo done")

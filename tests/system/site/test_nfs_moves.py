@@ -77,6 +77,14 @@ class Work:
     def finish(self):
         return movable.finish(self.sh, self.name)
 
+    def await_checkpoint(self):
+        """One that begins after now."""
+        movable.await_checkpoints(self.sh, self.name, 2)
+
+    def lose(self):
+        """A task with checkpoints is lost when a server of its node restarts."""
+        self.sh("service stop fs", self.node())
+
     def await_log(self, text):
         self.sh.until(lambda: text in self.sh(f"job logs --all {self.name}; true"), f"the log has {text!r}")
 
@@ -190,3 +198,42 @@ def test_a_silent_server_delays_the_save_and_the_restore(work):
     finally:
         sh.cluster.heal(SWITCH_PORT)
     assert work.finish() == "ready\ntwo\n"
+
+
+# ---- losses ----
+
+def test_a_reader_survives_a_power_cut(work):
+    work.put_inputs()
+    work.start(f"(while :; do cat numbers >/dev/null; ls many >/dev/null; mkdir -p many; : <>numbers; sleep 0.2; done) & "
+               f"../home_user {work.stop} read; kill $!", "--checkpoint 1s")
+    if work.node() == 1:
+        work.move()
+    work.await_checkpoint()
+    with movable.without(work.sh, work.node()):
+        assert work.finish() == "ready\nright\n"
+
+
+def test_a_writer_goes_back_to_a_checkpoint_after_its_last_change(work):
+    work.start(f"exec 3>result; echo one >&3; echo ready; {work.waiting}; echo two >&3", "--checkpoint 1s")
+    work.await_checkpoint()
+    work.lose()
+    movable.await_moves(work.sh, work.name, 1)
+    assert work.finish() == "ready\n"
+    assert (work.real / "result").read_text() == "one\ntwo\n"
+
+
+CHANGES = {"write": "echo new >&3", "append": "echo new >>old", "truncate": ": >old", "create": ": >>new", "mkdir": "mkdir new",
+           "remove": "rm other", "rename": "mv other new", "link": "ln old new", "chmod": "chmod 600 old"}
+
+
+@pytest.mark.parametrize("change", CHANGES)
+def test_a_change_after_the_checkpoint_loses_the_attempt(work, change):
+    work("echo old | tee old >other")
+    work.start(f"exec 3<>old; echo ready; until [ -e {work.stop}.first ]; do sleep 0.1; done; {CHANGES[change]}; echo changed; "
+               f"{work.waiting}", "--checkpoint 1h")
+    work.suspend()
+    work.resume()
+    work.sh(f"touch {work.stop}.first")
+    work.await_log("changed")
+    work.lose()
+    work.await_log("it has changed files on NFS since then")

@@ -73,9 +73,9 @@ bool nfs_endpoint_save(const struct object *o)
     struct nfs_mount mount;
     if (o->info.traits & TRAIT_REMOTE || !nfs_identify(o->copy, &mount))
         return false;
-    if (mover.journaled && !(mount.flags & NET_MOUNT_READ_ONLY))
-        refuse("has used " NET_DIRECTORY "/%s, where its changes could not be undone after a loss",
-               nfs_name(mount.number));
+    /* Release 0.7 records a task's use of a writable mount only when the task asks for the client. */
+    if (mover.level < LEVEL_SAVED_NFS && mover.journaled && !(mount.flags & NET_MOUNT_READ_ONLY))
+        refuse("has used " NET_DIRECTORY "/%s, and its checkpoints then need format level 9", nfs_name(mount.number));
     if (!is_client)
         save_file(o, mount.number);
     IMAGE_ADD(RECORD_ENDPOINT, o->id, (&(struct endpoint_record){TO_FIRST_MOUNT + mount.number, is_client, badge}));

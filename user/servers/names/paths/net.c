@@ -1,13 +1,9 @@
 /* /net: the list of NFS mounts, and the way to their clients. Each request reads this node's copy of the records. This
- * server never calls a client, so a dead NFS server cannot stall it.
- *
- * No journal covers a mount. A checkpoint holds no endpoint of a writable one, so each use after a checkpoint begins
- * here, and is recorded first. */
+ * server never calls a client, so a dead NFS server cannot stall it. */
 #include "private.h"
 
 #include <idl/cluster.h>
 #include <idl/supervisor.h>
-#include <os/capture.h>
 #include <os/startup.h>
 #include <os/syscall.h>
 #include <string.h>
@@ -52,8 +48,6 @@ static err_t serve_attach(struct request *r, const struct net_mounts_attach_in *
     err_t err = find_record(in);
     if (err)
         return err;
-    if (!(record.flags & NET_MOUNT_READ_ONLY) && !reply_may_reach(r->reply, REACH_UNJOURNALED, 0))
-        return E_INTERRUPTED;
     *out = (struct net_mounts_attach_out){.number = record.number,
                                           .name = record.name,
                                           .name_length = (uint32_t)strlen(record.name),

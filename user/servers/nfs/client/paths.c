@@ -28,6 +28,13 @@ static err_t check_writable(const struct walk *w)
     return w->is_read_only ? E_READ_ONLY : E_OK;
 }
 
+/* Precedes each change. */
+static err_t begin_change(const struct walk *w)
+{
+    TRY(check_writable(w));
+    return client_announce_change(w->freshness == GUESS_MISSING);
+}
+
 /* No lookup follows a last ".", but it needs the same permission. */
 static err_t check_ending(struct walk *w, const struct vfs_place *p)
 {
@@ -58,7 +65,9 @@ static err_t open_existing(struct walk *w, struct node *node, uint32_t flags)
         return E_OK;
     if (node->attributes.type != NF3REG && !node_is_directory(node))
         return E_NO_DEVICE;
-    if (writes)
+    if (flags & OPEN_TRUNCATE)
+        TRY(begin_change(w));
+    else if (writes)
         TRY(check_writable(w));
     node->is_expired |= w->looked_up != node;
     const uint32_t wanted = (writes ? MAY_WRITE : 0) | (flags & OPEN_READ || !writes ? MAY_READ : 0);
@@ -72,7 +81,7 @@ static err_t open_existing(struct walk *w, struct node *node, uint32_t flags)
 static err_t create(struct walk *w, const struct vfs_place *p, uint32_t flags, struct node **node_out)
 {
     struct vfs_node made;
-    TRY(check_writable(w));
+    TRY(begin_change(w));
     if (flags & OPEN_UNNAMED)
         return E_NOT_SUPPORTED;
     TRY(changes_create(name_at(p), w->client.who, p->node.mode, flags & OPEN_EXCLUSIVE, node_out));
@@ -174,7 +183,7 @@ static err_t try_make(struct walk *w, const struct vfs_path *path, uint32_t kind
     const struct vfs v = walk_vfs(w);
     struct vfs_place p;
     TRY(vfs_create(&v, path, kind, mode, &p));
-    TRY(check_writable(w));
+    TRY(begin_change(w));
     return changes_make(name_at(&p), w->client.who, kind, p.node.mode, target, node_out);
 }
 
@@ -192,7 +201,7 @@ static err_t try_remove(struct walk *w, const struct vfs_path *path, bool is_dir
     struct vfs_place p;
     bool is_renamed;
     TRY(vfs_remove(&v, path, is_directory, &p));
-    TRY(check_writable(w));
+    TRY(begin_change(w));
     TRY(orphans_adopt(name_at(&p), node_at(&p), w->client.who, &is_renamed));
     if (is_renamed)
         return E_OK;
@@ -211,7 +220,7 @@ static err_t try_rename(struct walk *w, const struct vfs_path *from, const struc
     struct vfs_pair pair;
     bool is_renamed = false;
     TRY(vfs_rename(&v, from, to, flags, &pair));
-    TRY(check_writable(w));
+    TRY(begin_change(w));
     if (flags)
         return E_INVALID;
     if (pair.is_same)
@@ -241,7 +250,7 @@ static err_t try_link(struct walk *w, const struct vfs_path *from, const struct 
     const struct vfs v = walk_vfs(w);
     struct vfs_pair pair;
     TRY(vfs_link(&v, from, to, &pair));
-    TRY(check_writable(w));
+    TRY(begin_change(w));
     TRY(writes_flush(node_at(&pair.from)));
     return changes_link(node_at(&pair.from), name_at(&pair.to), w->client.who);
 }
@@ -259,7 +268,7 @@ err_t paths_link_file(struct walk *w, const struct opened *file, const struct vf
         return vfs_link_foreign(&v, to);
     TRY(v.ops->describe(&v, id_of_node(file->node), &node));
     TRY(vfs_link_file(&v, &node, !file->node->orphan, file->flags, to, &p));
-    TRY(check_writable(w));
+    TRY(begin_change(w));
     return changes_link(file->node, name_at(&p), w->client.who);
 }
 
@@ -267,7 +276,7 @@ static err_t try_change(struct walk *w, const struct vfs_path *path, uint32_t wh
 {
     struct node *node;
     TRY(try_find(w, path, &node));
-    TRY(check_writable(w));
+    TRY(begin_change(w));
     return file_change_attributes(node, &w->client, which, values);
 }
 

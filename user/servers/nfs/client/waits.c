@@ -37,6 +37,13 @@ const struct caller *client_work_for(const struct caller *caller)
     return previous;
 }
 
+err_t client_announce_change(bool is_guess)
+{
+    if (current && current->announce_change)
+        return current->announce_change(current, is_guess);
+    return E_OK;
+}
+
 static bool times_out(pthread_cond_t *event, uint64_t ns)
 {
     struct timespec at;

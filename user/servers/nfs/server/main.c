@@ -227,7 +227,7 @@ static void worker_thread(void *worker)
         CAPTURE_SERVED_BY(&capture_handlers)};
     struct service outer[sizeof inner / sizeof *inner];
     struct server server = {.endpoint = server_endpoint, .services = outer, .closed = on_closed, .context = worker};
-    ((struct worker *)worker)->caller.is_waiting = is_waiting;
+    ((struct worker *)worker)->caller = (struct caller){is_waiting, reach_change_path};
     for (const struct service *s = inner; s < inner + sizeof inner / sizeof *inner; s++)
         outer[server.service_count++] = (struct service){s->number, dispatch, s};
     for (;;) {

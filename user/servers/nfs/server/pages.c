@@ -289,6 +289,8 @@ err_t serve_memory(struct request *r, const struct file_memory_in *in, struct fi
         return r->remote ? E_NODE_BOUND : E_NOT_SUPPORTED;
     if (!(file->flags & OPEN_READ) || (in->flags & FILE_MAP_STORES && !may_store))
         return E_ACCESS;
+    if (may_store)
+        TRY(reach_change_file(r));
     if (node->storer && node->storer != file->who && may_store)
         TRY(writes_flush(node));
     TRY(appends_settle(node));

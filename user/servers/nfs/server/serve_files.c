@@ -2,7 +2,6 @@
 #include <abi/binds.h>
 #include <abi/xattr.h>
 #include <base/compare.h>
-#include <os/capture.h>
 #include <string.h>
 #include <vfs/locks.h>
 
@@ -41,7 +40,7 @@ static err_t on_read_bulk(struct request *r, const struct file_read_bulk_in *in,
 
 static err_t write_bytes(struct request *r, uint64_t offset, const void *from, uint32_t bytes, uint32_t *count_out)
 {
-    file_of(r)->task = request_mark(r).task;
+    TRY(reach_change_file(r));
     return opened_write(file_of(r), offset, from, bytes, count_out);
 }
 
@@ -64,6 +63,7 @@ static err_t on_seek(struct request *r, const struct file_seek_in *in, struct fi
 
 static err_t on_truncate(struct request *r, const struct file_truncate_in *in, struct file_truncate_out *out)
 {
+    TRY(reach_change_file(r));
     return opened_truncate(file_of(r), in->bytes);
 }
 
@@ -169,6 +169,7 @@ static err_t on_change(struct request *r, const struct file_change_in *in, struc
     const struct client client = client_of(r);
     if (file_of(r)->flags & OPEN_BIND_READ_ONLY || the_record->flags & NET_MOUNT_READ_ONLY)
         return E_READ_ONLY;
+    TRY(reach_change_file(r));
     return file_change_attributes(file_of(r)->node, &client, in->which, VFS_VALUES_OF(in));
 }
 

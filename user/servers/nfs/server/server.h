@@ -59,6 +59,10 @@ err_t special_open_socket(const struct walk *w, struct node *node, handle_t *soc
 /* Makes the name of a socket. */
 err_t special_bind(struct walk *w, const struct vfs_path *path, uint32_t mode, handle_t socket);
 
+/* reach.c. After an error, the request must change nothing. */
+err_t reach_change_path(const struct caller *caller, bool is_guess); /* see client_announce_change */
+err_t reach_change_file(const struct request *r);
+
 /* saved.c */
 extern const struct capture_server capture_handlers;
 

@@ -271,8 +271,7 @@ int movable_restore(struct task *task, const char *item, uint64_t number, bool i
 {
     task->keeping.reached = is_exact ? 0 : reach_since(task, number);
     if (task->keeping.reached & 1u << REACH_UNJOURNALED) {
-        strlcpy(reason, "it has used a writable NFS mount since then, and nothing undoes changes there",
-                MOVE_REASON_MAX + 1);
+        strlcpy(reason, "it has changed files on NFS since then, and nothing undoes such changes", MOVE_REASON_MAX + 1);
         return MOVER_CANNOT_UNDO;
     }
     const bool has_reached = !is_exact && reach_is_outside(task, task->keeping.reached);
