@@ -47,4 +47,10 @@ op label 13 "On the name space: the stored file at `path` has this name in a dir
   out u64 id
   fail E_NO_ENTRY, E_FULL
 
-op resume 14 "On the server of /data: start to report for watches that the caller has attached"
+op resume 14 "On the server of /data or the client of a mount: start to report for watches that the caller has attached"
+
+op watched_files 15 "As `watched`, for the files of `space`"
+  in  u64 space
+  in  u32 index
+  out u32 next
+  out bytes files[3840]

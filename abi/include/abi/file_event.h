@@ -7,6 +7,12 @@
 /* An id means a node of the name space, an inode of /data, or an inode of one layer. */
 enum file_space { SPACE_NONE, SPACE_NAMES, SPACE_DATA, SPACE_LAYERS /* plus a layer's, in the low half */ };
 
+/* The space of the NFS mount with this device number. It is the same on every node, and no layer has its low half. */
+static inline uint64_t file_space_of_mount(uint32_t device)
+{
+    return (uint64_t)device << 32;
+}
+
 struct file_key {
     uint64_t space, id;
 };

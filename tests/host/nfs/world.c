@@ -65,6 +65,11 @@ void host_warn(const char *text)
     puts(text);
 }
 
+void host_report_event(const struct file_event *event)
+{
+    CHECK(false); /* nothing is watched here */
+}
+
 bool host_resolve(const char *name)
 {
     return true;

@@ -56,7 +56,7 @@ static void index_layer(const struct saved_layer *layer)
 static const struct layer_file *layer_file_of(const struct saved_queue_watch *w)
 {
     char *rest;
-    if (w->file.space >= SPACE_LAYERS)
+    if ((uint32_t)w->file.space >= SPACE_LAYERS)
         return (const void *)map_get(&by_inode, (uint32_t)w->file.space - SPACE_LAYERS, w->file.id);
     if (strncmp(w->path, LAYERS_DIRECTORY "/", sizeof LAYERS_DIRECTORY) != 0)
         return NULL;

@@ -158,18 +158,27 @@ static err_t serve_report(struct request *r, const struct inotify_report_in *in,
     return E_OK;
 }
 
-static err_t serve_watched(struct request *r, const struct inotify_watched_in *in, struct inotify_watched_out *out)
+static err_t serve_watched_files(struct request *r, const struct inotify_watched_files_in *in,
+                                 struct inotify_watched_files_out *out)
 {
-    *out = (struct inotify_watched_out){.next = in->index, .files = names_bulk};
+    *out = (struct inotify_watched_files_out){.next = in->index, .files = names_bulk};
     while (events && out->next < events->end &&
-           out->files_length + sizeof(struct watched_file) <= INOTIFY_WATCHED_FILES_MAX) {
+           out->files_length + sizeof(struct watched_file) <= INOTIFY_WATCHED_FILES_FILES_MAX) {
         const struct vfs_watch *w = &events->watches[out->next++];
         const struct watched_file row = {w->file.id, w->mask};
-        if (w->file.space != SPACE_DATA)
+        if (w->file.space != in->space)
             continue;
         memcpy(names_bulk + out->files_length, &row, sizeof row);
         out->files_length += sizeof row;
     }
+    return E_OK;
+}
+
+static err_t serve_watched(struct request *r, const struct inotify_watched_in *in, struct inotify_watched_out *out)
+{
+    struct inotify_watched_files_out found;
+    TRY(serve_watched_files(r, &(struct inotify_watched_files_in){.space = SPACE_DATA, .index = in->index}, &found));
+    *out = (struct inotify_watched_out){.next = found.next, .files = found.files, .files_length = found.files_length};
     return E_OK;
 }
 
@@ -180,6 +189,7 @@ const struct inotify_server inotify_handlers = {.create = serve_create,
                                                 .attach = serve_attach,
                                                 .report = serve_report,
                                                 .watched = serve_watched,
+                                                .watched_files = serve_watched_files,
                                                 .label = events_label};
 
 err_t queues_dispatch(const void *service, struct request *r)

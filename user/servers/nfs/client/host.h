@@ -4,6 +4,7 @@
 
 #include <abi/net_mounts.h>
 
+struct file_event;
 struct node;
 struct pages;
 
@@ -12,6 +13,7 @@ uint64_t host_now(void); /* monotonic; also without the mutex */
 void host_report(enum net_mount_state state, const char *reason);
 bool host_start_thread(void (*run)(void *), void *argument); /* also without the mutex */
 void host_warn(const char *text);
+void host_report_event(const struct file_event *event); /* to the node's watches */
 void host_random(void *to, size_t bytes);
 
 /* Without the mutex; both block. */

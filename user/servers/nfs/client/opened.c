@@ -62,6 +62,10 @@ void opened_release(struct opened *o)
     }
     list_remove(&o->in_batch);
     client_work_for(caller);
+    if (!(o->flags & OPEN_NAME_ONLY))
+        events_of_use(o->node, vfs_mask_of_close(o->flags));
+    if (o->node->is_removed && o->node->uses == 1)
+        events_of_end(o->node);
     listing_clear(&o->listing);
     pthread_cond_destroy(&o->gate.opened);
     node_end_use(o->node);
@@ -118,7 +122,10 @@ static err_t read_at(struct opened *o, uint64_t offset, void *to, uint32_t bytes
         o->reader.next = UINT64_MAX;
     }
     TRY(node_refresh(o->node, o->who));
-    return reads_copy(o->node, o->who, &o->reader, offset, to, bytes, count_out);
+    const err_t err = reads_copy(o->node, o->who, &o->reader, offset, to, bytes, count_out);
+    if (*count_out)
+        events_of_use(o->node, IN_ACCESS);
+    return err;
 }
 
 err_t opened_read(struct opened *o, uint64_t offset, void *to, uint32_t bytes, uint32_t *count_out)
@@ -148,6 +155,8 @@ static err_t append(struct opened *o, const void *from, uint32_t bytes, uint32_t
 {
     TRY(appends_add(o, from, bytes));
     *count_out = bytes;
+    if (bytes)
+        events_of_use(o->node, IN_MODIFY);
     if (!(o->flags & OPEN_DIRECT) && !o->node->is_mapped)
         return E_OK;
     TRY(appends_settle(o->node));
@@ -166,6 +175,8 @@ static err_t write_at(struct opened *o, uint64_t offset, const void *from, uint3
     TRY(writes_add(node, o->who, offset, from, (uint32_t)smaller(bytes, the_mount.file_bytes_max - offset), count_out));
     if (is_own)
         o->position = offset + *count_out;
+    if (*count_out)
+        events_of_use(node, IN_MODIFY);
     if (o->flags & OPEN_DIRECT)
         TRY(writes_commit(node));
     if (o->flags & OPEN_DIRECT)
@@ -209,7 +220,9 @@ err_t opened_truncate(struct opened *o, uint64_t bytes)
     TRY(check_use(o, OPEN_WRITE));
     if (bytes > the_mount.file_bytes_max)
         return E_TOO_BIG;
-    return transfer_error(changes_set_attributes(o->node, o->who, &(sattr3){.size = {TRUE, {bytes}}}));
+    TRY(transfer_error(changes_set_attributes(o->node, o->who, &(sattr3){.size = {TRUE, {bytes}}})));
+    events_of_use(o->node, IN_MODIFY);
+    return E_OK;
 }
 
 err_t opened_sync(struct opened *o)
@@ -265,8 +278,8 @@ static bool may_be_touch(uint32_t which, const struct file_attributes *values)
 
 /* The server's clock sets the time of a touch, as it does that of a write. Anybody who may write the file may touch
  * it, so a refusal is tried as a touch if the request may have been one. */
-err_t file_change_attributes(struct node *node, const struct client *client, uint32_t which,
-                             struct file_attributes values)
+static err_t change_attributes(struct node *node, const struct client *client, uint32_t which,
+                               struct file_attributes values)
 {
     const struct file_attributes file = node_describe(node);
     sattr3 wanted = {0}, touch = {.atime.set_it = SET_TO_SERVER_TIME, .mtime.set_it = SET_TO_SERVER_TIME};
@@ -290,4 +303,12 @@ err_t file_change_attributes(struct node *node, const struct client *client, uin
     if ((err == E_NOT_PERMITTED || err == E_ACCESS) && may_be_touch(which, &values))
         return changes_set_attributes(node, client->who, &touch);
     return err;
+}
+
+err_t file_change_attributes(struct node *node, const struct client *client, uint32_t which,
+                             struct file_attributes values)
+{
+    TRY(change_attributes(node, client, which, values));
+    events_of_use(node, vfs_mask_of_change(which));
+    return E_OK;
 }

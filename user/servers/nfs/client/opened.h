@@ -4,7 +4,7 @@
 #include <vfs/vfs.h>
 
 #include "contents.h"
-#include "names.h"
+#include "events.h"
 
 struct opened {
     struct hash_link by_id;

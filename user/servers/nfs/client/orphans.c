@@ -6,8 +6,8 @@
 #include <string.h>
 
 #include "contents.h"
+#include "events.h"
 #include "host.h"
-#include "names.h"
 
 struct orphan {
     struct list in_all;
@@ -70,6 +70,7 @@ err_t orphans_remove_unused(const struct node *directory)
             o->is_busy = false;
             return err;
         }
+        events_of_end(o->node);
         end(o);
     }
     return E_OK;

@@ -73,7 +73,8 @@ static err_t open_existing(struct walk *w, struct node *node, uint32_t flags)
     const uint32_t wanted = (writes ? MAY_WRITE : 0) | (flags & OPEN_READ || !writes ? MAY_READ : 0);
     TRY(node_permits(node, w->client.who, access_for(node, wanted)));
     TRY(node_refresh(node, w->client.who));
-    if (flags & OPEN_TRUNCATE)
+    w->has_truncated = flags & OPEN_TRUNCATE;
+    if (w->has_truncated)
         return changes_set_attributes(node, w->client.who, &(sattr3){.size = {TRUE, {0}}});
     return E_OK;
 }
@@ -85,6 +86,7 @@ static err_t create(struct walk *w, const struct vfs_place *p, uint32_t flags, s
     if (flags & OPEN_UNNAMED)
         return E_NOT_SUPPORTED;
     TRY(changes_create(name_at(p), w->client.who, p->node.mode, flags & OPEN_EXCLUSIVE, node_out));
+    events_of_new_name(name_at(p), FILE_REGULAR, NULL);
     const struct vfs v = walk_vfs(w);
     const err_t err = v.ops->describe(&v, id_of_node(*node_out), &made);
     node_release(*node_out);
@@ -184,7 +186,9 @@ static err_t try_make(struct walk *w, const struct vfs_path *path, uint32_t kind
     struct vfs_place p;
     TRY(vfs_create(&v, path, kind, mode, &p));
     TRY(begin_change(w));
-    return changes_make(name_at(&p), w->client.who, kind, p.node.mode, target, node_out);
+    TRY(changes_make(name_at(&p), w->client.who, kind, p.node.mode, target, node_out));
+    events_of_new_name(name_at(&p), kind, NULL);
+    return E_OK;
 }
 
 err_t paths_make(struct walk *w, const struct vfs_path *path, uint32_t kind, uint32_t mode, const char *target){
@@ -202,10 +206,12 @@ static err_t try_remove(struct walk *w, const struct vfs_path *path, bool is_dir
     bool is_renamed;
     TRY(vfs_remove(&v, path, is_directory, &p));
     TRY(begin_change(w));
+    TRY(events_before_loss(node_at(&p), w->client.who));
     TRY(orphans_adopt(name_at(&p), node_at(&p), w->client.who, &is_renamed));
-    if (is_renamed)
-        return E_OK;
-    return changes_remove(name_at(&p), node_at(&p), w->client.who);
+    if (!is_renamed)
+        TRY(changes_remove(name_at(&p), node_at(&p), w->client.who));
+    events_of_removal(name_at(&p), node_at(&p));
+    return E_OK;
 }
 
 err_t paths_remove(struct walk *w, const struct vfs_path *path, bool is_directory)
@@ -229,13 +235,17 @@ static err_t try_rename(struct walk *w, const struct vfs_path *from, const struc
     if (node->orphan)
         return E_BUSY;
     err_t err = E_OK;
-    if (replaced)
+    if (replaced) {
+        TRY(events_before_loss(replaced, w->client.who));
         err = orphans_adopt(name_at(&pair.to), replaced, w->client.who, &is_renamed);
+    }
     if (err && err != E_NO_ENTRY)
         return err;
     err = changes_rename(name_at(&pair.from), node, name_at(&pair.to), is_renamed ? NULL : replaced, w->client.who);
     if (err && is_renamed)
         orphans_restore(replaced, name_at(&pair.to));
+    if (!err)
+        events_of_rename(name_at(&pair.from), node, name_at(&pair.to), replaced);
     return err;
 }
 
@@ -245,14 +255,21 @@ err_t paths_rename(struct walk *w, const struct vfs_path *from, const struct vfs
     RETURN_AFTER_RETRIES(w, FOR_OPENING, try_rename(w, from, to, flags))
 }
 
+static err_t add_link(struct walk *w, struct node *node, const struct vfs_place *to)
+{
+    TRY(begin_change(w));
+    TRY(writes_flush(node));
+    TRY(changes_link(node, name_at(to), w->client.who));
+    events_of_new_name(name_at(to), FILE_REGULAR, node);
+    return E_OK;
+}
+
 static err_t try_link(struct walk *w, const struct vfs_path *from, const struct vfs_path *to)
 {
     const struct vfs v = walk_vfs(w);
     struct vfs_pair pair;
     TRY(vfs_link(&v, from, to, &pair));
-    TRY(begin_change(w));
-    TRY(writes_flush(node_at(&pair.from)));
-    return changes_link(node_at(&pair.from), name_at(&pair.to), w->client.who);
+    return add_link(w, node_at(&pair.from), &pair.to);
 }
 
 err_t paths_link(struct walk *w, const struct vfs_path *from,
@@ -268,8 +285,7 @@ err_t paths_link_file(struct walk *w, const struct opened *file, const struct vf
         return vfs_link_foreign(&v, to);
     TRY(v.ops->describe(&v, id_of_node(file->node), &node));
     TRY(vfs_link_file(&v, &node, !file->node->orphan, file->flags, to, &p));
-    TRY(begin_change(w));
-    return changes_link(file->node, name_at(&p), w->client.who);
+    return add_link(w, file->node, &p);
 }
 
 static err_t try_change(struct walk *w, const struct vfs_path *path, uint32_t which, struct file_attributes values)

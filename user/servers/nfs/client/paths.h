@@ -20,6 +20,7 @@ struct walk {
     struct node **held; /* each node that the walk has met */
     uint32_t held_count;
     struct node *looked_up; /* by the last step, at the server */
+    bool has_truncated;     /* the file that it has opened */
 };
 
 static inline uint64_t id_of_node(const struct node *node)

@@ -55,6 +55,8 @@ static err_t lookup(const struct vfs *v, const struct vfs_step *step, struct vfs
     const bool uses_cache = freshness == FROM_CACHE || (freshness == FOR_OPENING && known == NAME_MISSING);
     TRY((uses_cache ? names_look_up : names_ask_server)(directory, name, w->client.who, &node));
     w->looked_up = uses_cache ? NULL : node;
+    if (!node_is_directory(node)) /* of a file's names, events carry the one that was used last */
+        names_place(node, directory, name);
     return meet(v, node, node_out);
 }
 

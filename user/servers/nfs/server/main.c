@@ -224,7 +224,7 @@ static void worker_thread(void *worker)
         FILE_SERVED_BY(&file_handlers),           NAMES_SERVED_BY(&path_handlers),
         DIRECTORY_SERVED_BY(&directory_handlers), DIRECT_READ_SERVED_BY(&direct_read_handlers),
         NET_MOUNTS_SERVED_BY(&mount_handlers),    SPECIAL_SERVED_BY(&special_handlers),
-        CAPTURE_SERVED_BY(&capture_handlers)};
+        CAPTURE_SERVED_BY(&capture_handlers),     INOTIFY_SERVED_BY(&inotify_handlers)};
     struct service outer[sizeof inner / sizeof *inner];
     struct server server = {.endpoint = server_endpoint, .services = outer, .closed = on_closed, .context = worker};
     ((struct worker *)worker)->caller = (struct caller){is_waiting, reach_change_path};
@@ -280,6 +280,7 @@ int main(int argc, char **argv)
     client_enter();
     the_record = mount_client_begin(argv[1], on_removed);
     configure();
+    (void)watches_load();               /* those of an earlier client */
     mallopt(M_TRIM_THRESHOLD, 4 << 20); /* the buffers of reads and writes come and go constantly */
     if (os_create(os_budget(), OBJECT_ENDPOINT, 0, 0, 0, &server_endpoint) || !mount_start() ||
         !host_start_thread(worker_thread, &first) || mount_client_publish(server_endpoint))

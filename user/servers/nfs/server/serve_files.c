@@ -106,6 +106,8 @@ static err_t list(struct request *r, uint32_t inode_bytes, uint32_t *bytes_out, 
     *bytes_out = 0;
     const err_t err = pack_entries(o, inode_bytes, worker_of(r)->scratch, bytes_out, position);
     gate_leave(&o->gate);
+    if (!err)
+        events_of_use(o->node, IN_ACCESS);
     return err;
 }
 

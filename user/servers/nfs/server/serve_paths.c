@@ -62,6 +62,10 @@ static err_t give_opened(struct request *r, struct node *node, uint32_t flags, h
     struct opened *o = opened_create(node, &walk_of(r)->client, flags | worker_of(r)->bind);
     if (!o)
         return E_NO_MEMORY;
+    if (!(flags & OPEN_NAME_ONLY))
+        events_of_use(node, IN_OPEN);
+    if (walk_of(r)->has_truncated)
+        events_of_use(node, IN_MODIFY);
     return opened_give(o, handle_out);
 }
 
@@ -223,7 +227,24 @@ static err_t on_find(struct request *r, const struct special_find_at_in *in, str
     return special_proxy_of(walk_of(r), node, &out->proxy);
 }
 
+static err_t on_watch(struct request *r, const struct inotify_watch_at_in *in, struct inotify_watch_at_out *out)
+{
+    struct vfs_path path;
+    struct node *node;
+    TRY(path_of(r, in->directory, in->path, in->follow, &path));
+    TRY(paths_find(walk_of(r), &path, &node));
+    return watches_add(walk_of(r), node, in, &out->watch);
+}
+
+static err_t on_resume(struct request *r, const struct inotify_resume_in *in, struct inotify_resume_out *out)
+{
+    if (r->badge)
+        return E_NO_RIGHT;
+    return watches_load();
+}
+
 const struct special_server special_handlers = {.find_at = on_find};
+const struct inotify_server inotify_handlers = {.watch_at = on_watch, .resume = on_resume};
 
 const struct directory_server directory_handlers = {.open_at = on_open,
                                                     .reopen = on_reopen,

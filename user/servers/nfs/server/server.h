@@ -4,6 +4,7 @@
 #include <idl/capture.h>
 #include <idl/direct_read.h>
 #include <idl/file.h>
+#include <idl/inotify.h>
 #include <idl/net_mounts.h>
 #include <idl/special.h>
 #include <mounts/record.h>
@@ -50,6 +51,15 @@ extern const struct file_server file_handlers;
 extern const struct special_server special_handlers;
 /* The handle takes the caller's reference over, also after a failure. */
 err_t opened_give(struct opened *o, handle_t *handle_out);
+extern const struct inotify_server inotify_handlers;
+
+/* watches.c */
+#define NAMES_CALL_MS 5000u
+handle_t name_space(void); /* of this node, with the admin role */
+/* Takes on the watches that the name space has for this mount. */
+err_t watches_load(void);
+/* Blocks. */
+err_t watches_add(struct walk *w, struct node *node, const struct inotify_watch_at_in *in, uint32_t *watch_out);
 
 /* special.c. All block. */
 /* A handle to the proxy of a named pipe or a socket, with the access that the server grants to the walk's user. */

@@ -2,13 +2,10 @@
  * pipe or the socket is local to the node. The node's name space has it, behind a proxy; see special.msg.
  *
  * The name space never waits for this process, so calls to it keep the client's mutex. */
-#include <abi/roles.h>
 #include <base/crc32c.h>
 #include <os/service.h>
 
 #include "server.h"
-
-#define NAMES_CALL_MS 5000u
 
 /* A server gives the inode number of a removed file to a new one at once, but not its file handle. */
 static uint64_t identity_of(const struct node *node)
@@ -20,12 +17,8 @@ static err_t get_proxy(const struct walk *w, const struct node *node, uint32_t g
                        handle_t *proxy_out)
 {
     const struct file_attributes a = node_describe(node);
-    handle_t names;
-    TRY(os_find_for("names", OWNER_ADMIN, &names));
-    const err_t err = special_granted_proxy(names, os_deadline_ms(NAMES_CALL_MS), w->client.user, granted,
-                                            identity_of(node), &a, sizeof a, socket, proxy_out);
-    os_handle_close(names);
-    return err;
+    return special_granted_proxy(name_space(), os_deadline_ms(NAMES_CALL_MS), w->client.user, granted,
+                                 identity_of(node), &a, sizeof a, socket, proxy_out);
 }
 
 /* Adds `flag` to *granted if the server allows the access. */

@@ -1,0 +1,65 @@
+/* inotify.msg, and the reports to the node's name space. client/events.h has the rules.
+ *
+ * Nobody tells this process that a watch has ended. So it reads the name space's watches anew from time to time, which
+ * costs less than the calls in between. The name space never waits for this process, so calls keep the mutex. */
+#include <abi/roles.h>
+#include <base/compare.h>
+#include <os/service.h>
+#include <string.h>
+
+#include "server.h"
+
+#define CALLS_PER_SWEEP_MIN 1024u
+
+static uint32_t calls_until_sweep;
+
+handle_t name_space(void)
+{
+    static handle_t names;
+    if (!names)
+        (void)os_find_for("names", OWNER_ADMIN, &names);
+    return names;
+}
+
+err_t watches_load(void)
+{
+    static struct watched_file files[INOTIFY_WATCHED_FILES_FILES_MAX / sizeof(struct watched_file)];
+    uint32_t index = 0, bytes;
+    calls_until_sweep = CALLS_PER_SWEEP_MIN;
+    events_begin_sweep();
+    do {
+        TRY(inotify_watched_files(name_space(), os_deadline_ms(NAMES_CALL_MS), file_space_of_mount(the_mount.device),
+                                  index, &index, files, sizeof files, &bytes));
+        for (const struct watched_file *f = files; f < files + bytes / sizeof *files; f++)
+            if (!events_want(f->id, (uint32_t)f->mask))
+                return E_NO_MEMORY;
+    } while (bytes);
+    events_end_sweep();
+    calls_until_sweep = (uint32_t)larger(index, CALLS_PER_SWEEP_MIN);
+    return E_OK;
+}
+
+static void count_call(void)
+{
+    if (!calls_until_sweep--)
+        (void)watches_load();
+}
+
+void host_report_event(const struct file_event *event)
+{
+    (void)inotify_report(name_space(), DEADLINE_NEVER, event, sizeof *event);
+    count_call();
+}
+
+err_t watches_add(struct walk *w, struct node *node, const struct inotify_watch_at_in *in, uint32_t *watch_out)
+{
+    const struct file_key key = events_key(node);
+    uint32_t mask = in->mask;
+    TRY(vfs_watch_check(0, &(struct vfs_node){.kind = kind_of_type(node->attributes.type)}, &mask));
+    if (node->attributes.type != NF3LNK)
+        TRY(node_permits(node, w->client.who, ACCESS3_READ));
+    count_call();
+    if (!events_want(key.id, mask))
+        return E_FULL;
+    return inotify_attach(name_space(), DEADLINE_NEVER, mask, in->wanted, key.space, key.id, in->queue, watch_out);
+}
