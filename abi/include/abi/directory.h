@@ -13,6 +13,10 @@
 /* For file.flags in /data: each write is committed before its answer, and each read sees all committed writes. */
 #define OPEN_DIRECT 0x2000u
 
+/* In an NFS mount, the mode of a new file also has the bits that the umask has taken from it, shifted by this. They
+ * apply in a directory that has a default ACL. */
+#define MODE_MASKED_SHIFT 16u
+
 enum allocate_action {
     ALLOCATE_CHECK = 1, /* fails if the space or the quota cannot suffice, and changes nothing */
     ALLOCATE_GROW,      /* fills holes with stored zeros, and extends the file */

@@ -6,6 +6,10 @@
 #define XATTR_NAME_BYTES 256u /* with the zero byte */
 #define XATTR_PREFIX     "user."
 
+/* Only the files of an NFS mount have these two, which are in no set. The values have Linux's format. */
+#define XATTR_ACCESS_ACL  "system.posix_acl_access"
+#define XATTR_DEFAULT_ACL "system.posix_acl_default"
+
 /* The argument is a name with its zero byte, and for a change then the value. */
 enum xattr_action {
     XATTR_ACTION_GET = 1,

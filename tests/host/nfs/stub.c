@@ -382,13 +382,15 @@ static uint32_t serve(char *record, uint32_t bytes, uint32_t reply[2 * WRITE_BYT
     if (restarts_at(&stub.restarts_before, &call))
         return 0;
     uint32_t head[] = {0, call.xid, REPLY, MSG_ACCEPTED, AUTH_NONE, 0, SUCCESS};
+    if (body->prog == NFSACL_PROGRAM)
+        head[6] = PROG_UNAVAIL;
     for (size_t i = 0; i < sizeof head / sizeof *head; i++)
         CHECK(zdr_u_int(&out, &head[i]));
     if (body->prog == NFS_PROGRAM)
         serve_nfs(body->proc, &in, &out);
     else if (body->prog == NLM_PROGRAM)
         serve_locks(body->proc, &in, &out);
-    else
+    else if (body->prog != NFSACL_PROGRAM)
         serve_other(body->prog, &in, &out);
     zdr_destroy(&in);
     uint32_t words = zdr_getpos(&out) / 4;

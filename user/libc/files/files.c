@@ -38,6 +38,12 @@ mode_t file_creation_mode(mode_t requested)
     return requested & 07777 & ~creation_mask;
 }
 
+uint32_t file_maskable_mode(mode_t requested)
+{
+    const mode_t left = file_creation_mode(requested);
+    return left | (requested & 0777 & ~left) << MODE_MASKED_SHIFT;
+}
+
 /* ---- open ---- */
 
 #define KNOWN_FLAGS (O_RDONLY | O_NONBLOCK | O_CLOEXEC | O_NOFOLLOW | O_NOCTTY) /* that a known file can have */
@@ -233,7 +239,7 @@ static uint32_t needs_of_open(int flags)
 
 static int open_named(struct path_at path, int flags, mode_t mode)
 {
-    struct file_opening o = {.file = {.flags = open_flags(flags), .mode = file_creation_mode(mode)},
+    struct file_opening o = {.file = {.flags = open_flags(flags), .mode = file_maskable_mode(mode)},
                              .close_on_exec = flags & O_CLOEXEC,
                              .may_be_known = !(flags & ~KNOWN_FLAGS)};
     if (!fd_available()) /* before anything is created or truncated */
@@ -336,7 +342,7 @@ static int create_name(int directory, const char *path, uint32_t kind, uint32_t 
 
 int mkdirat(int directory, const char *path, mode_t mode)
 {
-    return create_name(directory, path, FILE_DIRECTORY, file_creation_mode(mode), "");
+    return create_name(directory, path, FILE_DIRECTORY, file_maskable_mode(mode), "");
 }
 
 int mkdir(const char *path, mode_t mode)
@@ -347,7 +353,7 @@ int mkdir(const char *path, mode_t mode)
 int mknodat(int directory, const char *path, mode_t mode, dev_t device)
 {
     if (S_ISFIFO(mode) || S_ISSOCK(mode))
-        return create_name(directory, path, S_ISFIFO(mode) ? FILE_PIPE : FILE_SOCKET, file_creation_mode(mode), "");
+        return create_name(directory, path, S_ISFIFO(mode) ? FILE_PIPE : FILE_SOCKET, file_maskable_mode(mode), "");
     if (S_ISCHR(mode) || S_ISBLK(mode))
         return libc_fail(faccessat(directory, path, F_OK, AT_SYMLINK_NOFOLLOW) ? EPERM : EEXIST);
     if (mode & S_IFMT && !S_ISREG(mode))

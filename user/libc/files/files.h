@@ -52,6 +52,8 @@ err_t path_attributes(int directory, const char *path, bool follow, struct file_
 
 /* --- files.c --- */
 mode_t file_creation_mode(mode_t requested);
+/* For struct opening and struct making: it also has the bits that the umask has taken, at MODE_MASKED_SHIFT. */
+uint32_t file_maskable_mode(mode_t requested);
 /* Creates anything but a regular file. */
 err_t file_make(int directory, const char *path, struct making name);
 /* The descriptor that /dev/stdin, /dev/stdout, /dev/stderr or /dev/fd/N names, or -1. */

@@ -1,7 +1,8 @@
 /* Extended attributes. Names outside XATTR_PREFIX fail here without a call, because `ls -l`, `cp` and `tar` ask for
- * such names for every file. */
+ * such names for every file. Those of ACLs go only to NFS mounts. */
 #include <abi/directory.h>
 #include <abi/xattr.h>
+#include <base/try.h>
 #include <fcntl.h>
 #include <idl/directory.h>
 #include <idl/directory_codec.h>
@@ -12,6 +13,7 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
+#include "files/paths/net.h"
 #include "files/paths/request_ids.h"
 
 #define LINUX_VALUE_MAX 65536u
@@ -28,6 +30,7 @@ struct target {
 
 struct exchange {
     enum xattr_action action;
+    bool is_acl;
     uint32_t argument_bytes, answer_bytes;
     char argument[XATTR_SET_MAX], answer[XATTR_SET_MAX];
 };
@@ -40,7 +43,7 @@ static err_t send_to_handle(handle_t file, struct exchange *x)
 
 static uint32_t needs_of(const struct exchange *x)
 {
-    if (x->action == XATTR_ACTION_LIST)
+    if (x->action == XATTR_ACTION_LIST || x->is_acl)
         return 0;
     return x->action == XATTR_ACTION_GET ? FILE_IDS_WANT_READ : FILE_IDS_WANT_WRITE;
 }
@@ -50,7 +53,9 @@ static err_t send_to_descriptor(int fd, struct exchange *x)
     struct open_file *file = file_of(fd);
     if (!file)
         return E_BAD_HANDLE;
-    const err_t err = send_to_handle(file->handle, x);
+    err_t err = E_NOT_SUPPORTED;
+    if (!x->is_acl || (file->device ? file_device_is_net(file->device) : mount_of(file->handle) >= NET_FIRST))
+        err = send_to_handle(file->handle, x);
     file_release(file);
     return err;
 }
@@ -67,11 +72,21 @@ static err_t read_at_path(handle_t server, const struct start *s, struct exchang
     return err;
 }
 
+/* The path may lead on to a mount through a link. A program has nearly always looked at the file before. */
+static err_t refuse_acl(handle_t server, const struct start *s)
+{
+    if (net_is_used() && s->mount != PROC && s->mount != OPEN_FILE)
+        TRY(path_send_attributes(server, s, &(struct file_attributes){0}));
+    return E_NOT_SUPPORTED;
+}
+
 /* A path and a value do not fit in one message, so a change opens the file. */
 static err_t send_to_path(handle_t server, const struct start *s, void *context)
 {
     struct exchange *x = context;
     struct opening o = {.flags = OPEN_NAME_ONLY};
+    if (x->is_acl && s->mount < NET_FIRST)
+        return refuse_acl(server, s);
     if (x->action < XATTR_ACTION_SET)
         return read_at_path(server, s, x);
     err_t err = path_send_open(server, s, &o);
@@ -97,7 +112,7 @@ static int call(struct target t, struct exchange *x)
         err = send_to_descriptor(fd, x);
     else
         err = path_call(at, needs_of(x), send_to_path, x);
-    if (err == E_NOT_SUPPORTED && t.final == FINAL_TARGET) {
+    if (err == E_NOT_SUPPORTED && t.final == FINAL_TARGET && (!x->is_acl || net_is_used())) {
         fd = shoal_path_descriptor(AT_FDCWD, t.path);
         if (fd >= 0)
             err = send_to_descriptor(fd, x);
@@ -111,7 +126,8 @@ static int begin_with_name(struct exchange *x, enum xattr_action action, const c
 {
     if (!name)
         return libc_fail(EFAULT);
-    if (*name && strncmp(name, XATTR_PREFIX, sizeof XATTR_PREFIX - 1) != 0)
+    x->is_acl = strcmp(name, XATTR_ACCESS_ACL) == 0 || strcmp(name, XATTR_DEFAULT_ACL) == 0;
+    if (*name && !x->is_acl && strncmp(name, XATTR_PREFIX, sizeof XATTR_PREFIX - 1) != 0)
         return libc_fail(ENOTSUP);
     const size_t length = strlcpy(x->argument, name, XATTR_NAME_BYTES);
     x->action = action;
@@ -141,6 +157,7 @@ static ssize_t list_names(struct target t, char *list, size_t size)
 {
     struct exchange x;
     x.action = XATTR_ACTION_LIST;
+    x.is_acl = false;
     x.argument_bytes = x.answer_bytes = 0;
     return fetch(t, &x, list, size);
 }

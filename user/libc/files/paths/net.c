@@ -55,6 +55,14 @@ void net_forget(void)
         forget(number, endpoint_of(number));
 }
 
+bool net_is_used(void)
+{
+    for (uint32_t number = 0; number < NET_MOUNTS_MAX; number++)
+        if (endpoint_of(number))
+            return true;
+    return false;
+}
+
 /* Asks for the mount with this name or, if that is empty, with this number. Another thread may be using the endpoint
  * that the process has already. */
 static err_t attach(const char *wanted, uint32_t *number)

@@ -12,3 +12,5 @@ enum mount net_mount_of(handle_t file, uint64_t serial);
 err_t net_root(uint32_t device, char path_out[NET_MOUNT_PATH_BYTES], struct start *start_out);
 err_t net_send(const struct start *s, path_request *request, void *context);
 void net_forget(void);
+/* Whether this process has reached any mount. Does not block. */
+bool net_is_used(void);

@@ -100,6 +100,12 @@ __attribute__((noinline)) static err_t make_and_give(handle_t server, const stru
 
 /* ---- requests ---- */
 
+/* Only an NFS client knows MODE_MASKED_SHIFT. */
+static uint32_t mode_to_send(const struct start *s, uint32_t mode)
+{
+    return s->mount >= NET_FIRST ? mode : mode & 07777;
+}
+
 static err_t send_open(handle_t server, const struct start *s, struct opening *o)
 {
     struct directory_open_at_out at;
@@ -107,13 +113,13 @@ static err_t send_open(handle_t server, const struct start *s, struct opening *o
     err_t err;
     o->handle = HANDLE_NONE;
     if (s->directory) {
-        err = SEND_REQUEST(directory_open_at, server, s->ids, &at, .flags = o->flags, .mode = o->mode,
+        err = SEND_REQUEST(directory_open_at, server, s->ids, &at, .flags = o->flags, .mode = mode_to_send(s, o->mode),
                            .follow = s->follow, PATH_AT_OF(s));
         if (!err)
             *o = (struct opening){o->flags, o->mode, at.kind, at.file, at.bytes};
         return err;
     }
-    err = SEND_REQUEST(names_open, server, s->ids, &named, .flags = o->flags, .mode = o->mode, PATH_OF(s));
+    err = SEND_REQUEST(names_open, server, s->ids, &named, .flags = o->flags, .mode = mode_to_send(s, o->mode), PATH_OF(s));
     if (err)
         return err;
     if (named.kind == FILE_SYMLINK && s->follow) {
@@ -188,13 +194,13 @@ err_t path_send_attributes(handle_t server, const struct start *s, void *context
 static err_t send_make(handle_t server, const struct start *s, const struct making *m)
 {
     if (s->directory)
-        return SEND_ORDER(directory_make_at, server, s->ids, .kind = m->kind, .mode = m->mode,
+        return SEND_ORDER(directory_make_at, server, s->ids, .kind = m->kind, .mode = mode_to_send(s, m->mode),
                           TEXT_FIELD(target, m->target), PATH_AT_OF(s), .endpoint = m->endpoint);
     if (m->kind == FILE_DIRECTORY)
-        return SEND_ORDER(names_mkdir, server, s->ids, .mode = m->mode, PATH_OF(s));
+        return SEND_ORDER(names_mkdir, server, s->ids, .mode = mode_to_send(s, m->mode), PATH_OF(s));
     if (m->kind == FILE_SYMLINK)
         return SEND_ORDER(names_symlink, server, s->ids, TEXT_FIELD(target, m->target), PATH_OF(s));
-    return SEND_ORDER(names_mknod, server, s->ids, .kind = m->kind, .mode = m->mode, PATH_OF(s),
+    return SEND_ORDER(names_mknod, server, s->ids, .kind = m->kind, .mode = mode_to_send(s, m->mode), PATH_OF(s),
                       .endpoint = m->endpoint);
 }
 

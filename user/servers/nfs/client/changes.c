@@ -5,9 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "contents.h"
+#include "acls.h"
 #include "host.h"
-#include "names.h"
 
 static diropargs3 place_of(struct name name)
 {
@@ -93,6 +92,8 @@ static err_t call_to_make(struct name name, const struct identity *who, const st
         return E_OK;
     }
     names_note(name.directory, name.text, node, changes);
+    if (procedure == &nfs_MKDIR)
+        acls_inherit(node, name.directory);
     if (node_out)
         *node_out = node;
     else

@@ -82,6 +82,14 @@ PROCEDURE(lock_UNLOCK, NLM4_UNLOCK, NLM4_UNLOCKargs, NLM4_UNLOCKres)
 CODEC(READDIR3args)
 CODEC(READDIRPLUS3args)
 CODEC(void)
+CODEC(GETACL3args)
+CODEC(GETACL3res)
+CODEC(SETACL3args)
+CODEC(SETACL3res)
+
+static const struct program acl_program = {NFSACL_PROGRAM, NFSACL_V3, "NFSACL version 3"};
+const struct procedure acl_GET = {NFSACL3_GETACL, code_GETACL3args, code_GETACL3res, sizeof(GETACL3res), &acl_program};
+const struct procedure acl_SET = {NFSACL3_SETACL, code_SETACL3args, code_SETACL3res, sizeof(SETACL3res), &acl_program};
 
 static bool code_listing_head(ZDR *zdr, void *value)
 {
@@ -134,6 +142,8 @@ static uint32_t encode_credential(const struct call_text *text, char to[CREDENTI
 uint32_t message_encode_call(const struct program *program, const struct call_text *text, char to[CALL_BYTES_MAX])
 {
     _Alignas(4) char credential[CREDENTIAL_BYTES];
+    if (text->procedure->program)
+        program = text->procedure->program;
     struct rpc_msg message = {.direction = CALL,
                               .body.cbody = {.rpcvers = RPC_MSG_VERSION,
                                              .prog = program->number,

@@ -31,6 +31,7 @@ struct procedure {
     bool (*arguments)(ZDR *zdr, void *arguments);
     bool (*result)(ZDR *zdr, void *result);
     size_t result_bytes;
+    const struct program *program; /* NULL: that of its connection. The server may lack any other */
 };
 
 struct program {
@@ -72,6 +73,9 @@ extern char machine_name[64];
 #define DECLARE_PROCEDURE(NAME) extern const struct procedure nfs_##NAME;
 NFS_PROCEDURES(DECLARE_PROCEDURE)
 extern const struct procedure any_NULL, port_GETPORT, mount_MNT, lock_TEST, lock_LOCK, lock_UNLOCK;
+
+/* They use the connection of NFS. E_AGAIN: the server has no ACLs. */
+extern const struct procedure acl_GET, acl_SET;
 
 /* The result of these two is a listing_head. libnfs would decode the entries by recursion, to any depth. */
 extern const struct procedure nfs_READDIR, nfs_READDIRPLUS;

@@ -21,6 +21,13 @@ struct permission {
     uint64_t until_ns;
 };
 
+/* What a directory's default ACL leaves of a new file's mode, at one version of the directory. */
+struct default_acl {
+    uint64_t version;
+    uint32_t mode;
+    bool is_known, exists;
+};
+
 struct node {
     struct hash_link by_handle;
     uint32_t references;
@@ -37,6 +44,8 @@ struct node {
     struct permission permissions[PERMISSION_SLOTS];
     bool is_expired, is_stale;
     bool is_removed; /* a directory, by this client */
+
+    struct default_acl default_acl; /* acls.c */
 
     struct node *parent; /* where it was last seen. NULL for a root */
     char *name;

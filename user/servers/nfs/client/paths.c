@@ -4,6 +4,8 @@
 
 #include <os/owners.h>
 
+#include "acls.h"
+
 #define CREATE_RACES_MAX 8u
 
 #define RETURN_AFTER_RETRIES(w, first, attempt)                                                                        \
@@ -55,6 +57,12 @@ static bool is_local(const struct node *node)
     return node->attributes.type == NF3FIFO || node->attributes.type == NF3SOCK;
 }
 
+/* `requested` is the request's mode. */
+static err_t choose_mode(struct walk *w, struct vfs_place *p, uint32_t requested)
+{
+    return acls_apply_default(name_at(p).directory, w->client.who, requested >> MODE_MASKED_SHIFT & 0777, &p->node.mode);
+}
+
 /* ---- opening ---- */
 
 /* Close-to-open consistency: the attributes come from the server, and they decide whether the cache is still valid. */
@@ -79,12 +87,13 @@ static err_t open_existing(struct walk *w, struct node *node, uint32_t flags)
     return E_OK;
 }
 
-static err_t create(struct walk *w, const struct vfs_place *p, uint32_t flags, struct node **node_out)
+static err_t create(struct walk *w, struct vfs_place *p, uint32_t flags, uint32_t mode, struct node **node_out)
 {
     struct vfs_node made;
     TRY(begin_change(w));
     if (flags & OPEN_UNNAMED)
         return E_NOT_SUPPORTED;
+    TRY(choose_mode(w, p, mode));
     TRY(changes_create(name_at(p), w->client.who, p->node.mode, flags & OPEN_EXCLUSIVE, node_out));
     events_of_new_name(name_at(p), FILE_REGULAR, NULL);
     const struct vfs v = walk_vfs(w);
@@ -104,7 +113,7 @@ static err_t try_open(struct walk *w, const struct vfs_path *path, uint32_t flag
             TRY(check_ending(w, &p));
             return open_existing(w, *node_out = node_at(&p), flags);
         }
-        const err_t err = create(w, &p, flags, node_out);
+        const err_t err = create(w, &p, flags, mode, node_out);
         if (err != E_EXISTS || flags & OPEN_EXCLUSIVE || w->freshness == GUESS_MISSING || races == CREATE_RACES_MAX)
             return err;
     }
@@ -186,6 +195,8 @@ static err_t try_make(struct walk *w, const struct vfs_path *path, uint32_t kind
     struct vfs_place p;
     TRY(vfs_create(&v, path, kind, mode, &p));
     TRY(begin_change(w));
+    if (kind != FILE_SYMLINK)
+        TRY(choose_mode(w, &p, mode));
     TRY(changes_make(name_at(&p), w->client.who, kind, p.node.mode, target, node_out));
     events_of_new_name(name_at(&p), kind, NULL);
     return E_OK;

@@ -68,7 +68,7 @@ static bool is_put_off(struct call *call)
     ZDR ahead = call->zdr;
     uint32_t status;
     if (call->err)
-        return call->err == E_AGAIN;
+        return call->err == E_AGAIN && !call->procedure->program;
     return call->link->program == &nfs_program && zdr_u_int(&ahead, &status) && status == NFS3ERR_JUKEBOX;
 }
 

@@ -22,6 +22,13 @@ static err_t check_opened(const struct request *r)
     return file_of(r)->flags & OPEN_NAME_ONLY ? E_BAD_HANDLE : E_OK;
 }
 
+static err_t begin_change(struct request *r)
+{
+    if (file_of(r)->flags & OPEN_BIND_READ_ONLY || the_record->flags & NET_MOUNT_READ_ONLY)
+        return E_READ_ONLY;
+    return reach_change_file(r);
+}
+
 /* ---- bytes ---- */
 
 static err_t on_read(struct request *r, const struct file_read_in *in, struct file_read_out *out)
@@ -169,15 +176,18 @@ static err_t on_attributes(struct request *r, const struct file_attributes_in *i
 static err_t on_change(struct request *r, const struct file_change_in *in, struct file_change_out *out)
 {
     const struct client client = client_of(r);
-    if (file_of(r)->flags & OPEN_BIND_READ_ONLY || the_record->flags & NET_MOUNT_READ_ONLY)
-        return E_READ_ONLY;
-    TRY(reach_change_file(r));
+    TRY(begin_change(r));
     return file_change_attributes(file_of(r)->node, &client, in->which, VFS_VALUES_OF(in));
 }
 
 static err_t on_xattr(struct request *r, const struct file_xattr_in *in, struct file_xattr_out *out)
 {
-    return in->action == XATTR_ACTION_LIST ? E_OK : E_NOT_SUPPORTED;
+    struct vfs_xattr_call call = VFS_XATTR_CALL_OF(in, file_of(r)->user, worker_of(r)->scratch);
+    if (vfs_xattr_changes(in->action))
+        TRY(begin_change(r));
+    TRY(acls_xattr(file_of(r)->node, file_of(r)->who, &call));
+    *out = (struct file_xattr_out){call.result, call.result_bytes};
+    return E_OK;
 }
 
 static err_t on_flags(struct request *r, const struct file_flags_in *in, struct file_flags_out *out)

@@ -197,7 +197,12 @@ static err_t on_xattr(struct request *r, const struct directory_xattr_at_in *in,
     struct node *node;
     TRY(path_of(r, in->directory, in->path, in->follow, &path));
     TRY(paths_find(walk_of(r), &path, &node));
-    return in->action == XATTR_ACTION_LIST ? E_OK : E_NOT_SUPPORTED;
+    struct vfs_xattr_call call = VFS_XATTR_CALL_OF(in, walk_of(r)->client.user, worker_of(r)->scratch);
+    if (vfs_xattr_changes(in->action))
+        return E_INVALID;
+    TRY(acls_xattr(node, walk_of(r)->client.who, &call));
+    *out = (struct directory_xattr_at_out){call.result, call.result_bytes};
+    return E_OK;
 }
 
 static err_t on_space(struct request *r, const struct names_space_in *in, struct names_space_out *out)

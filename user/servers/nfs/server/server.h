@@ -11,6 +11,7 @@
 #include <os/syscall.h>
 #include <vfs/serve.h>
 
+#include "client/acls.h"
 #include "client/host.h"
 #include "client/paths.h"
 
