@@ -1,8 +1,10 @@
 #include "opened.h"
 
 #include <base/compare.h>
+#include <os/account_site.h>
 #include <os/owners.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <time.h>
 
 #include "host.h"
@@ -235,6 +237,32 @@ err_t opened_sync(struct opened *o)
 
 /* ---- attributes ---- */
 
+/* An account's private group comes first among its groups if it has a site id of its own. */
+static bool has_only_primary_group(const struct client *client)
+{
+    const struct identity *who = client->who;
+    return who->uid != SITE_NOBODY && !(who->group_count && host_shown_group(who->groups[0]) == client->user);
+}
+
+static bool inherits_group(const struct node *node)
+{
+    const struct node *directory = node_is_directory(node) ? node : node->parent;
+    return directory && directory->attributes.mode & S_ISGID && directory->attributes.gid == node->attributes.gid;
+}
+
+/* A private group without a site id is stored as its account's primary gid. So that gid reads back as the private group
+ * where /data would have that: on the account's own files, outside set-group-id directories. It also does if the
+ * cluster has no group with that gid, since a program would not know otherwise that it is a member. */
+static struct file_attributes describe_for(const struct node *node, const struct client *client)
+{
+    struct file_attributes a = node_describe(node);
+    const bool is_private = node->attributes.uid == client->who->uid && !inherits_group(node);
+    if (node->attributes.gid == client->who->gid && (is_private || a.group == OWNER_UNMAPPED) &&
+        has_only_primary_group(client))
+        a.group = client->user;
+    return a;
+}
+
 /* The server sets the times of a write when it gets the write. */
 err_t file_describe(struct node *node, const struct client *client, struct file_attributes *attributes_out)
 {
@@ -246,7 +274,7 @@ err_t file_describe(struct node *node, const struct client *client, struct file_
         TRY(err);
     }
     TRY(node_refresh(node, client->who));
-    *attributes_out = node_describe(node);
+    *attributes_out = describe_for(node, client);
     return E_OK;
 }
 
@@ -281,7 +309,7 @@ static bool may_be_touch(uint32_t which, const struct file_attributes *values)
 static err_t change_attributes(struct node *node, const struct client *client, uint32_t which,
                                struct file_attributes values)
 {
-    const struct file_attributes file = node_describe(node);
+    const struct file_attributes file = describe_for(node, client);
     sattr3 wanted = {0}, touch = {.atime.set_it = SET_TO_SERVER_TIME, .mtime.set_it = SET_TO_SERVER_TIME};
     if (which >= 2 * CHANGE_LINK)
         return E_INVALID;

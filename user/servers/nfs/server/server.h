@@ -56,7 +56,7 @@ extern const struct inotify_server inotify_handlers;
 
 /* watches.c */
 #define NAMES_CALL_MS 5000u
-handle_t name_space(void); /* of this node, with the admin role */
+handle_t name_space(void); /* of this node, with the admin role. It lasts until the next call */
 /* Takes on the watches that the name space has for this mount. */
 err_t watches_load(void);
 /* Blocks. */

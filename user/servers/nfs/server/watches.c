@@ -12,12 +12,16 @@
 #define CALLS_PER_SWEEP_MIN 1024u
 
 static uint32_t calls_until_sweep;
+static handle_t names; /* that has the watches; they end if it restarts */
 
 handle_t name_space(void)
 {
-    static handle_t names;
-    if (!names)
-        (void)os_find_for("names", OWNER_ADMIN, &names);
+    handle_t found;
+    if (os_find_for("names", OWNER_ADMIN, &found))
+        return names;
+    if (names)
+        os_handle_close(names);
+    names = found;
     return names;
 }
 
@@ -47,7 +51,7 @@ static void count_call(void)
 
 void host_report_event(const struct file_event *event)
 {
-    (void)inotify_report(name_space(), DEADLINE_NEVER, event, sizeof *event);
+    (void)inotify_report(names, DEADLINE_NEVER, event, sizeof *event);
     count_call();
 }
 
