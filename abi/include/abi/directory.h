@@ -13,6 +13,10 @@
 /* For file.flags in /data: each write is committed before its answer, and each read sees all committed writes. */
 #define OPEN_DIRECT 0x2000u
 
+/* With OPEN_READ alone, after that has failed with E_ACCESS: opens an ELF file that the caller may execute. A process
+ * loads its own program, so it has to read it. A server that does not know the flag gives E_INVALID. */
+#define OPEN_PROGRAM 0x4000u
+
 /* In an NFS mount, the mode of a new file also has the bits that the umask has taken from it, shifted by this. They
  * apply in a directory that has a default ACL. */
 #define MODE_MASKED_SHIFT 16u

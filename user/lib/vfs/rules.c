@@ -2,6 +2,7 @@
  *
  * - A name that a server may add is free, and its directory was not removed.
  * - A name that it may remove or replace exists. The path ends in that name, not in ".", ".." or the root. */
+#include <base/mem.h>
 #include <os/owners.h>
 
 #include "private.h"
@@ -108,10 +109,26 @@ static err_t open_unnamed(const struct vfs *v, const struct vfs_path *path, uint
     return E_OK;
 }
 
+static err_t open_program(const struct vfs *v, const struct vfs_path *path, struct vfs_place *p)
+{
+    TRY(vfs_walk_to_file(v, path, p));
+    TRY(check_open(v, p, OPEN_NAME_ONLY));
+    if (p->node.kind == FILE_SYMLINK)
+        return E_SYMLINK;
+    return p->node.kind == FILE_REGULAR && vfs_permits(v->user, &p->node, MAY_SEARCH) ? E_OK : E_ACCESS;
+}
+
+err_t vfs_check_program(const void *head, uint32_t bytes)
+{
+    return bytes == VFS_PROGRAM_HEAD_BYTES && memcmp(head, "\177ELF", bytes) == 0 ? E_OK : E_ACCESS;
+}
+
 err_t vfs_open(const struct vfs *v, const struct vfs_path *path, uint32_t flags, uint32_t mode, struct vfs_place *p)
 {
     if (flags & OPEN_UNNAMED)
         return open_unnamed(v, path, flags, mode, p);
+    if (flags == (OPEN_READ | OPEN_PROGRAM) && v->ops->opens_programs)
+        return open_program(v, path, p);
     if (flags >= OPEN_NAME_ONLY && (flags & ~(uint32_t)(OPEN_DIRECTORY | OPEN_NO_WAIT)) != OPEN_NAME_ONLY)
         return E_INVALID;
     TRY(flags & OPEN_CREATE ? find_for_creation(v, path, flags, p) : vfs_walk_to_file(v, path, p));

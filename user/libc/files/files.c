@@ -51,7 +51,7 @@ uint32_t file_maskable_mode(mode_t requested)
 struct file_opening {
     struct opening file;
     uint32_t device;
-    bool close_on_exec, may_be_known;
+    bool close_on_exec, may_be_known, is_program;
     struct known_file *known;
     int result;       /* if there is no handle: a descriptor, or -1 and errno */
     char special[32]; /* the path led to this descriptor or terminal */
@@ -105,6 +105,7 @@ static err_t open_linked(const struct linked_file *file, const struct request_id
 err_t path_open_file(handle_t server, const struct start *s, void *context)
 {
     struct file_opening *o = context;
+    path_request *const send = o->is_program ? path_send_open_program : path_send_open;
     err_t err;
     if (s->mount == PROC)
         return shoal_proc_mount->open(s->path, s->follow, o->file.flags, o->close_on_exec, &o->result);
@@ -120,12 +121,12 @@ err_t path_open_file(handle_t server, const struct start *s, void *context)
         return err;
     /* These servers hold a call while they work on it, and never wait for a named pipe: signals must not cancel it. */
     if (mount_is_shared(s->mount) || s->mount == ROOT || s->mount == OTHER_ROOT) {
-        err = path_send_open(server, s, &o->file);
+        err = send(server, s, &o->file);
         return err == E_NODE_BOUND ? open_by_proxy(server, s, &o->file) : err;
     }
     do {
         blocking_begin();
-        err = path_send_open(server, s, &o->file);
+        err = send(server, s, &o->file);
     } while (blocking_end(err));
     return err;
 }
@@ -241,7 +242,8 @@ static int open_named(struct path_at path, int flags, mode_t mode)
 {
     struct file_opening o = {.file = {.flags = open_flags(flags), .mode = file_maskable_mode(mode)},
                              .close_on_exec = flags & O_CLOEXEC,
-                             .may_be_known = !(flags & ~KNOWN_FLAGS)};
+                             .may_be_known = !(flags & ~KNOWN_FLAGS),
+                             .is_program = flags & O_EXEC};
     if (!fd_available()) /* before anything is created or truncated */
         return libc_fail(EMFILE);
     const err_t err = path_call(path, needs_of_open(flags), path_open_file, &o);

@@ -1,4 +1,5 @@
 /* Loading a program for exec and posix_spawn: its file, #! lines, arguments and descriptors. */
+#include <abi/net_mounts.h>
 #include <abi/paging.h>
 #include <base/try.h>
 #include <fcntl.h>
@@ -64,7 +65,7 @@ static err_t request_image(handle_t server, const struct start *s, void *context
 {
     struct load *load = context;
     struct opening file = {.flags = OPEN_READ};
-    err_t err = path_send_open(server, s, &file);
+    err_t err = path_send_open_program(server, s, &file);
     if (err)
         return err;
     os_handle_close(load->memory); /* of an earlier try */
@@ -111,6 +112,8 @@ static err_t find_image(struct load *load, const char *path, bool check_mode)
         return err;
     if (file.kind != FILE_REGULAR || (check_mode && !(file.mode & 0111)))
         return file.kind == FILE_DIRECTORY ? E_IS_DIRECTORY : E_ACCESS;
+    if (check_mode && file_device_is_net(file.device)) /* only its server knows whom the mode admits */
+        TRY(path_call(program, NEEDS_ACCESS | FILE_IDS_WANT_EXECUTE, path_send_attributes, &file));
     if (file.device == FILE_DEVICE_BUNDLE && !path_resolve(program, absolute) && !find_in_bundle(load, absolute))
         return E_OK;
     return path_call(program, 0, request_image, load);

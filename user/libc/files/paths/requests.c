@@ -119,7 +119,8 @@ static err_t send_open(handle_t server, const struct start *s, struct opening *o
             *o = (struct opening){o->flags, o->mode, at.kind, at.file, at.bytes};
         return err;
     }
-    err = SEND_REQUEST(names_open, server, s->ids, &named, .flags = o->flags, .mode = mode_to_send(s, o->mode), PATH_OF(s));
+    err = SEND_REQUEST(names_open, server, s->ids, &named, .flags = o->flags, .mode = mode_to_send(s, o->mode),
+                       PATH_OF(s));
     if (err)
         return err;
     if (named.kind == FILE_SYMLINK && s->follow) {
@@ -136,6 +137,18 @@ err_t path_send_open(handle_t server, const struct start *s, void *context)
     if (!refuses_owner(s, err))
         return err;
     return open_and_give(server, s, context);
+}
+
+err_t path_send_open_program(handle_t server, const struct start *s, void *context)
+{
+    struct opening *o = context;
+    err_t err = path_send_open(server, s, o);
+    if (err != E_ACCESS || o->flags != OPEN_READ)
+        return err;
+    o->flags |= OPEN_PROGRAM;
+    err = path_send_open(server, s, o);
+    o->flags = OPEN_READ;
+    return err == E_INVALID ? E_ACCESS : err;
 }
 
 /* A server of another release may know fewer or more of the fields. */

@@ -153,13 +153,14 @@ struct making {
     handle_t endpoint;
 };
 
-path_request path_send_open;       /* struct opening */
-path_request path_send_attributes; /* struct file_attributes */
-path_request path_send_make;       /* struct making */
-path_request path_send_readlink;   /* char[PATH_MAX_BYTES] */
-path_request path_send_remove;     /* bool: it is a directory */
-path_request path_send_change;     /* struct file_change_in */
-path_request path_send_rename;     /* uint32_t: enum rename_flags */
+path_request path_send_open;         /* struct opening */
+path_request path_send_open_program; /* the same, also for a program that may only be executed */
+path_request path_send_attributes;   /* struct file_attributes */
+path_request path_send_make;         /* struct making */
+path_request path_send_readlink;     /* char[PATH_MAX_BYTES] */
+path_request path_send_remove;       /* bool: it is a directory */
+path_request path_send_change;       /* struct file_change_in */
+path_request path_send_rename;       /* uint32_t: enum rename_flags */
 path_request path_send_link;
 /* path_send_change for an open file. `ids` may be NULL. */
 struct file_change_in;

@@ -1,4 +1,5 @@
-/* Extended attributes, as on Linux. Names begin with "user."; any other gives ENOTSUP, except those of ACLs in an NFS mount. */
+/* Extended attributes, as on Linux. Names begin with "user."; any other gives ENOTSUP, except those of ACLs in an NFS
+ * mount. */
 #pragma once
 
 #include <sys/types.h>

@@ -144,7 +144,8 @@ static bool redirect(const struct vfs *v, const struct vfs_path *path, struct vf
     return ((const struct nodes *)v->tree)->redirect(v, path, step);
 }
 
-const struct vfs_ops nodes_ops = {.describe = describe,
+const struct vfs_ops nodes_ops = {.opens_programs = true,
+                                  .describe = describe,
                                   .lookup = lookup,
                                   .parent = parent,
                                   .readlink = read_link,

@@ -193,6 +193,11 @@ static err_t open_existing(struct request *r, const struct vfs_node *node, uint3
     const bool truncates = node->kind == FILE_REGULAR && flags & OPEN_TRUNCATE;
     if (!node_is_in_memory(node->id))
         return open_bundle(node->id, flags, out);
+    if (flags & OPEN_PROGRAM) {
+        char head[VFS_PROGRAM_HEAD_BYTES];
+        TRY(vfs_check_program(head, memfs_read(&memfs, memfs_content(&memfs, n), 0, head, sizeof head)));
+        flags &= ~OPEN_PROGRAM;
+    }
     if (truncates)
         attributes_before_write(memfs_content(&memfs, n), names.user);
     const err_t err = open_memory(r, n, flags, out);

@@ -8,10 +8,10 @@
 #define TRUST_NS      (100 * MILLISECOND) /* as for names */
 #define XATTR_VERSION 2u
 #define NO_ID         UINT32_MAX
-#define MASK_TAG NFSACL_TYPE_CLASS_OBJ
-#define OTHER_TAG NFSACL_TYPE_CLASS /* libnfs misnames it */
-#define ENTRIES_MAX   160u /* of both lists, since a call has CALL_BYTES_MAX */
-#define MODE_ENTRIES  3u   /* the owner, the group and the others */
+#define MASK_TAG      NFSACL_TYPE_CLASS_OBJ
+#define OTHER_TAG     NFSACL_TYPE_CLASS /* libnfs misnames it */
+#define ENTRIES_MAX   160u              /* of both lists, since a call has CALL_BYTES_MAX */
+#define MODE_ENTRIES  3u                /* the owner, the group and the others */
 #define BOTH_LISTS                                                                                                     \
     (NFSACL_MASK_ACL_ENTRY | NFSACL_MASK_ACL_COUNT | NFSACL_MASK_ACL_DEFAULT_ENTRY | NFSACL_MASK_ACL_DEFAULT_COUNT)
 
@@ -47,9 +47,8 @@ static uint32_t permissions_of(struct acl acl, uint32_t tag)
 /* Whether it says no more than a mode does. Its mask is then only the protocol's. */
 static bool is_plain(struct acl acl)
 {
-    return acl.count <= MODE_ENTRIES ||
-           (acl.count == MODE_ENTRIES + 1 &&
-            permissions_of(acl, MASK_TAG) == permissions_of(acl, NFSACL_TYPE_GROUP_OBJ));
+    return acl.count <= MODE_ENTRIES || (acl.count == MODE_ENTRIES + 1 &&
+                                         permissions_of(acl, MASK_TAG) == permissions_of(acl, NFSACL_TYPE_GROUP_OBJ));
 }
 
 static bool exists(const struct acl lists[LIST_KINDS], enum list_kind kind)

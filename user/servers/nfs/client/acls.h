@@ -1,8 +1,10 @@
-/* POSIX ACLs, through the NFSACL protocol of Linux and Solaris. The server stores and applies them. All functions block.
+/* POSIX ACLs, through the NFSACL protocol of Linux and Solaris. The server stores and applies them. All functions
+ * block.
  *
  * 1. The umask does not apply in a directory that has a default ACL. That ACL limits a new file's mode instead.
  * 2. Programs see an ACL as an extended attribute in Linux's format, with Shoal's ids.
- * 3. A site id that nobody here has is shown plus ACL_UNMAPPED_BASE. So a program that edits an ACL keeps that entry. */
+ * 3. A site id that nobody here has is shown plus ACL_UNMAPPED_BASE. So a program that edits an ACL keeps that entry.
+ */
 #pragma once
 
 #include <vfs/xattr.h>

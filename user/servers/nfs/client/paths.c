@@ -60,10 +60,21 @@ static bool is_local(const struct node *node)
 /* `requested` is the request's mode. */
 static err_t choose_mode(struct walk *w, struct vfs_place *p, uint32_t requested)
 {
-    return acls_apply_default(name_at(p).directory, w->client.who, requested >> MODE_MASKED_SHIFT & 0777, &p->node.mode);
+    return acls_apply_default(name_at(p).directory, w->client.who, requested >> MODE_MASKED_SHIFT & 0777,
+                              &p->node.mode);
 }
 
 /* ---- opening ---- */
+
+/* An NFS server lets those read a file who may execute it. */
+static err_t require_program(struct walk *w, struct node *node)
+{
+    char head[VFS_PROGRAM_HEAD_BYTES];
+    uint32_t bytes = 0;
+    TRY(appends_settle(node));
+    TRY(reads_copy(node, w->client.who, &(struct reader){0}, 0, head, sizeof head, &bytes));
+    return vfs_check_program(head, bytes);
+}
 
 /* Close-to-open consistency: the attributes come from the server, and they decide whether the cache is still valid. */
 static err_t open_existing(struct walk *w, struct node *node, uint32_t flags)
@@ -79,8 +90,10 @@ static err_t open_existing(struct walk *w, struct node *node, uint32_t flags)
         TRY(check_writable(w));
     node->is_expired |= w->looked_up != node;
     const uint32_t wanted = (writes ? MAY_WRITE : 0) | (flags & OPEN_READ || !writes ? MAY_READ : 0);
-    TRY(node_permits(node, w->client.who, access_for(node, wanted)));
+    TRY(node_permits(node, w->client.who, access_for(node, flags & OPEN_PROGRAM ? MAY_SEARCH : wanted)));
     TRY(node_refresh(node, w->client.who));
+    if (flags & OPEN_PROGRAM)
+        return require_program(w, node);
     w->has_truncated = flags & OPEN_TRUNCATE;
     if (w->has_truncated)
         return changes_set_attributes(node, w->client.who, &(sattr3){.size = {TRUE, {0}}});

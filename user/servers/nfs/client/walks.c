@@ -120,7 +120,8 @@ struct vfs walk_vfs(struct walk *w)
                                        .readlink = read_link,
                                        .is_same = is_same,
                                        .contains = contains,
-                                       .attributes = attributes};
+                                       .attributes = attributes,
+                                       .opens_programs = true};
     w->looked_up = NULL;
     return (struct vfs){.ops = &ops, .tree = w, .ids = w->client.ids};
 }

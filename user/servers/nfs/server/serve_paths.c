@@ -59,7 +59,7 @@ err_t opened_give(struct opened *o, handle_t *handle_out)
 
 static err_t give_opened(struct request *r, struct node *node, uint32_t flags, handle_t *handle_out)
 {
-    struct opened *o = opened_create(node, &walk_of(r)->client, flags | worker_of(r)->bind);
+    struct opened *o = opened_create(node, &walk_of(r)->client, (flags & ~OPEN_PROGRAM) | worker_of(r)->bind);
     if (!o)
         return E_NO_MEMORY;
     if (!(flags & OPEN_NAME_ONLY))

@@ -77,6 +77,7 @@ struct vfs_ops {
     uint32_t (*traits_of_name)(const struct vfs_step *step);
     /* For a request with ids. May be NULL if a node has the file's present mode and owners, and its inode as the id. */
     err_t (*attributes)(const struct vfs *v, const struct vfs_node *node, struct file_attributes *attributes_out);
+    bool opens_programs; /* the server applies vfs_check_program to each file that it opens with OPEN_PROGRAM */
 };
 
 /* A file system, as one request sees it. */
@@ -123,6 +124,9 @@ err_t vfs_find(const struct vfs *v, const struct vfs_path *path, struct vfs_plac
 err_t vfs_open(const struct vfs *v, const struct vfs_path *path, uint32_t flags, uint32_t mode,
                struct vfs_place *place_out);
 bool vfs_may_open(uint32_t user, const struct vfs_node *node, uint32_t flags);
+/* For the first bytes of a file. A script or any other data stays secret without the permission to read it. */
+#define VFS_PROGRAM_HEAD_BYTES 4u
+err_t vfs_check_program(const void *head, uint32_t bytes);
 err_t vfs_create(const struct vfs *v, const struct vfs_path *path, uint32_t kind, uint32_t mode,
                  struct vfs_place *place_out);
 err_t vfs_remove(const struct vfs *v, const struct vfs_path *path, bool is_directory, struct vfs_place *place_out);

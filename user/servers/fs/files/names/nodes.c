@@ -131,8 +131,14 @@ static err_t contains(const struct vfs *v, const struct vfs_node *outer, const s
 
 struct vfs nodes_vfs(struct nodes *tree, uint32_t user, const struct file_ids *ids)
 {
-    static const struct vfs_ops ops = {
-        describe, lookup, parent, read_link, is_same, contains, .traits_of_name = layout_traits_of_name};
+    static const struct vfs_ops ops = {describe,
+                                       lookup,
+                                       parent,
+                                       read_link,
+                                       is_same,
+                                       contains,
+                                       .traits_of_name = layout_traits_of_name,
+                                       .opens_programs = true};
     return (struct vfs){.ops = &ops, .tree = tree, .user = user, .owner = user, .ids = ids};
 }
 

@@ -50,6 +50,19 @@ static err_t open_read_only(const struct request *r, const struct caller *caller
     return must_be_new ? E_EXISTS : E_READ_ONLY;
 }
 
+/* Closes any other file. */
+static err_t require_program(struct opener *o)
+{
+    char head[VFS_PROGRAM_HEAD_BYTES];
+    uint32_t bytes = 0;
+    err_t err = opener_read(o, 0, head, sizeof head, &bytes);
+    if (!err)
+        err = vfs_check_program(head, bytes);
+    if (err)
+        (void)opener_close(o);
+    return err;
+}
+
 err_t bind_open(const struct request *r, handle_t start, const struct caller *caller, const char *path, uint32_t flags,
                 uint32_t mode, struct opener *o)
 {
@@ -58,6 +71,10 @@ err_t bind_open(const struct request *r, handle_t start, const struct caller *ca
     TRY(badge_require_room(caller->user));
     TRY(bind & OPEN_BIND_READ_ONLY ? open_read_only(r, caller, path, flags, o)
                                    : opener_open(&the_fs, caller, path, flags, mode, request_fence(r), o));
+    if (flags & OPEN_PROGRAM) {
+        o->flags &= ~OPEN_PROGRAM;
+        TRY(require_program(o));
+    }
     if (!is_special(o) || flags & OPEN_NAME_ONLY) /* otherwise the name space gets the flags */
         o->flags |= bind;
     return E_OK;
