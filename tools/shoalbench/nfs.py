@@ -1,5 +1,4 @@
 """The NFS client beside Linux's. Both guests are on one switch with one nfs-ganesha, and take turns."""
-import contextlib
 import io
 import random
 import shutil
@@ -10,16 +9,15 @@ import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
+from linux_nfs_client import TOP, linux_client
 from nfs_site import HOST, cluster_with_server
-from shoalcluster import paths
 
-from . import fleet, harness, linux_cluster, linux_image
+from . import fleet, harness
 from .kind import Kind
 from .row import Row
 
 RATIO, ROUNDS, MEMORY_MIB = 1.5, 3, 512
-LARGE_MIB, FILES, LINUX_PORT = 48, 400, 249
-TOP = "/net/open"
+LARGE_MIB, FILES = 48, 400
 COMMANDS = {f"Writing {LARGE_MIB} MiB": f"dd if=/dev/zero of={TOP}/work/large bs=1M count={LARGE_MIB} conv=fsync",
             f"Reading {LARGE_MIB} MiB": f"dd if={TOP}/work/uncached of=/dev/null bs=1M",
             f"Unpacking {FILES} small files": f"tar -C {TOP}/work -xf /tmp/tree.tar"}
@@ -38,17 +36,6 @@ def write_tree(path: Path) -> None:
             archive.addfile(member, io.BytesIO(draw.randbytes(member.size)))
 
 
-@contextlib.contextmanager
-def linux_client(port: Path) -> Iterator[Callable[[str], str]]:
-    root = linux_image.new_root("nfs", Path(paths.TOP, "tests/bench/nfs/init").read_text(), [*linux_image.MODULES, "nfsv3"])
-    nic = ["-netdev", f"stream,id=site,server=off,addr.type=unix,addr.path={port}",
-           "-device", "virtio-net-pci,netdev=site,mac=52:54:00:78:00:01,romfile="]
-    with linux_cluster.running((linux_image.kernel(), linux_image.pack(root)), MEMORY_MIB, (1,), {1: nic}) as linux:
-        linux.run(1, f"ip addr add 10.0.0.{LINUX_PORT}/24 dev eth1 && ip link set eth1 up && mkdir -p {TOP} &&"
-                     f"mount -t nfs -o vers=3,proto=tcp,mountproto=tcp,nolock,addr={HOST} {HOST}:/open {TOP}")
-        yield lambda command: linux.run(1, command)
-
-
 def seconds_of_round(run: Callable[[str], str], export: Path, number: int) -> dict[str, float]:
     work = export / f"work{number}"
     work.mkdir()
@@ -65,11 +52,10 @@ def seconds_of_round(run: Callable[[str], str], export: Path, number: int) -> di
 
 def compare() -> Iterator[Row]:
     with cluster_with_server("bench_nfs", 1, mem=MEMORY_MIB) as (shoal, server):
-        export, port = server.folder / "open", server.folder / "linux"
+        export = server.folder / "open"
         write_tree(export / "tree.tar")
         shoal(f"access site set root 0 0 --allow-root && mount add open {HOST}:/open")
-        shoal.cluster.switch("add_port", number=LINUX_PORT, path=str(port))
-        with linux_client(port) as linux:
+        with linux_client(shoal.cluster, MEMORY_MIB) as linux:
             clients = [shoal, linux]
             for run in clients:
                 run(f"cp {TOP}/tree.tar /tmp")

@@ -21,7 +21,10 @@ int shell_copy_xattrs(const char *source, const char *copy)
         return -1;
     for (const char *name = names; name < names + listed; name += strlen(name) + 1) {
         const ssize_t bytes = getxattr(source, name, value, sizeof value);
-        if (bytes < 0 || setxattr(copy, name, value, (size_t)bytes, 0))
+        if (bytes < 0)
+            return -1;
+        if (setxattr(copy, name, value, (size_t)bytes, 0) &&
+            !(errno == ENOTSUP && xattr_is_acl(name))) /* only mounts have ACLs */
             return -1;
     }
     return 0;

@@ -27,9 +27,9 @@ FILES = {"passwd": "root:x:0:0::/:\n_rpc:x:100:65534::/:\n",
                     "/sealed *(ro,no_root_squash,no_subtree_check,fsid=3)\n"}
 
 
-def write_initramfs(folder):
+def write_initramfs(folder, init=Path(__file__).with_suffix(".init"), modules=MODULES):
     tree = linux_image.unpack("nfs-server", PACKAGES)
-    root = linux_image.new_root(folder.name, Path(__file__).with_suffix(".init").read_text(), MODULES)
+    root = linux_image.new_root(folder.name, init.read_text(), modules)
     linux_image.add_programs(tree, root, PROGRAMS)
     linux_image.add_programs(linux_image.base(), root, ["sftp-server"])
     for name in "netconfig", "protocols", "services", "rpc":

@@ -83,6 +83,13 @@ def test_paths_give_linuxs_results(here, tmp_path):
     assert here(f"path_oracle {here.path}/oracle {' '.join(calls)}").splitlines() == expected.splitlines()
 
 
+def test_changes_give_linuxs_events(here, tmp_path):
+    calls = [os.environ.get("ORACLE_SEED", "1"), os.environ.get("ORACLE_CASES", "600")]
+    subprocess.run(["gcc", TOP / "tests/guest/event_oracle.c", "-o", tmp_path / "oracle"], check=True)
+    expected = subprocess.check_output([tmp_path / "oracle", tmp_path / "work", *calls], text=True, timeout=HANG_S)
+    assert here(f"event_oracle {here.path}/oracle {' '.join(calls)}").splitlines() == expected.splitlines()
+
+
 def test_the_server_decides_who_may_read(sh, here, tmp_path):
     visitors = {}
     for name, uid in ("alice", 1001), ("bob", 1002):

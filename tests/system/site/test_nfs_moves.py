@@ -107,6 +107,23 @@ def test_a_program_from_the_home_keeps_its_offsets_listings_and_mappings(work):
     assert work.finish() == "ready\nright\n"
 
 
+def test_a_watch_in_the_home_continues(work):
+    source = """#include <fcntl.h>\n#include <stdio.h>\n#include <sys/inotify.h>\n#include <unistd.h>
+        int main(int c, char **v) {
+            struct inotify_event e[4];
+            const int queue = inotify_init();
+            if (inotify_add_watch(queue, ".", IN_CREATE) < 0) return 1;
+            puts("ready"); fflush(stdout);
+            while (access(v[1], F_OK)) usleep(100000);
+            if (creat("new", 0600) < 0 || read(queue, e, sizeof e) < 0) return 1;
+            printf("%x %x %s\\n", e[0].mask, e[1].mask, e[1].name);
+        }"""
+    ok(run("musl-gcc", "-static", "-s", "-xc", "-", "-o", work.real / "watcher", stdin=source.encode()))
+    work.start(f"./watcher {work.stop}")
+    work.move()
+    assert work.finish() == "ready\n4000 100 new\n"
+
+
 def test_a_program_in_an_image_keeps_its_library_from_the_home(work, tmp_path):
     add_image(work.sh.cluster, "debian", debian_image(SHELL))
     (tmp_path / "table.c").write_text("const int table[1 << 16] = {[60000] = 42};")

@@ -9,6 +9,8 @@ struct object;
 
 bool nfs_serves(handle_t handle);
 handle_t nfs_client_restore(uint32_t number, uint32_t user);
+/* After watches in mounts were attached. A client that starts later finds them itself. */
+void nfs_watches_resume(void);
 
 /* ---- save_files.c ---- */
 

@@ -4,6 +4,7 @@
  * - A file that does not move with the task may have changed meanwhile. Its watch therefore starts with IN_Q_OVERFLOW.
  * - A watch whose file this node lacks ends as if the file had been deleted. */
 #include <abi/file_event.h>
+#include <abi/net_mounts.h>
 #include <abi/roles.h>
 #include <idl/inotify.h>
 #include <stdio.h>
@@ -83,15 +84,22 @@ static err_t watch_in_layer(const struct saved_queue_watch *w, const struct laye
     return watch_path(w, file->root, *at ? at : "/", 0);
 }
 
-/* The server of /data finds out itself whether an inode is gone. */
+static bool is_in_mount(const struct saved_queue_watch *w)
+{
+    const uint32_t device = (uint32_t)(w->file.space >> 32);
+    return file_device_is_net(device) && w->file.space == file_space_of_mount(device);
+}
+
+/* A file of /data or of a mount has the same id on every node. The server of /data finds out itself whether it is gone.
+ */
 static err_t add_watch(const struct saved_queue_watch *w)
 {
     const struct layer_file *file = layer_file_of(w);
     if (file)
         return watch_in_layer(w, file);
-    if (w->file.space == SPACE_DATA)
+    if (w->file.space == SPACE_DATA || is_in_mount(w))
         return inotify_attach(server_for(TO_NAMES, OWNER_ADMIN), DEADLINE_NEVER, w->mask | IN_Q_OVERFLOW, w->number,
-                              SPACE_DATA, w->file.id, restored(record_of(w)->owner), NULL);
+                              w->file.space, w->file.id, restored(record_of(w)->owner), NULL);
     if (!w->path[0])
         return E_NO_ENTRY;
     return watch_path(w, server_for(TO_NAMES, mover.owner), w->path, w->is_tasks ? 0 : IN_Q_OVERFLOW);
@@ -105,7 +113,7 @@ static void add_event(const struct saved_queue_watch *w, uint32_t mask)
 
 void queues_finish(void)
 {
-    bool watches_data = false;
+    bool watches_data = false, watches_mount = false;
     if (!image_find(RECORD_QUEUE_WATCH, ANY_OWNER))
         return;
     IMAGE_EACH (const struct saved_layer, layer, RECORD_LAYER, ANY_OWNER)
@@ -114,11 +122,14 @@ void queues_finish(void)
         const err_t err = add_watch(w);
         must(err == E_FULL || err == E_NO_MEMORY || err == E_IO ? err : E_OK, "restore an inotify watch");
         watches_data |= w->file.space == SPACE_DATA;
+        watches_mount |= is_in_mount(w);
         if (err && w->mask & IN_DELETE_SELF)
             add_event(w, IN_DELETE_SELF);
         if (err)
             add_event(w, IN_IGNORED);
     }
+    if (watches_mount)
+        nfs_watches_resume();
     if (watches_data)
         must(inotify_resume(server_for(TO_DATA, OWNER_ADMIN), DEADLINE_NEVER), "restore an inotify watch");
 }

@@ -8,7 +8,7 @@
 /* `ls -l` asks for other names for every file, so they fail before the path is looked at. */
 static bool is_foreign(const char *name)
 {
-    return *guest_string(name) && strncmp(name, XATTR_PREFIX, sizeof XATTR_PREFIX - 1) != 0;
+    return *guest_string(name) && strncmp(name, XATTR_PREFIX, sizeof XATTR_PREFIX - 1) != 0 && !xattr_is_acl(name);
 }
 
 /* libc touches no more of a buffer. */

@@ -35,3 +35,6 @@ int shell_copy_xattrs(const char *source, const char *copy);
 
 /* lost_lock.c: returns -1 with errno if the lock on this readable file has been lost, and otherwise 0. */
 int shell_check_lock(int fd);
+
+/* mounts.c: whether a file with this st_dev is in an NFS mount. */
+int shell_is_in_mount(unsigned long device);

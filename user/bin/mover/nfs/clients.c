@@ -1,5 +1,6 @@
 /* The way to the clients of NFS mounts. A checkpoint knows a client by its mount's number. */
 #include <abi/roles.h>
+#include <idl/inotify.h>
 #include <idl/net_mounts.h>
 #include <string.h>
 #include <unistd.h>
@@ -71,6 +72,16 @@ handle_t nfs_client_restore(uint32_t number, uint32_t user)
     if (client)
         return client;
     return make_ended(&(struct captured_object){.type = OBJECT_ENDPOINT});
+}
+
+static void resume_watches(uint32_t number, handle_t client)
+{
+    must(inotify_resume(client, os_deadline_ms(ANSWER_MS)), "restore an inotify watch");
+}
+
+void nfs_watches_resume(void)
+{
+    nfs_each_client(resume_watches);
 }
 
 /* Only an admin's task can have had the rights of another user. */

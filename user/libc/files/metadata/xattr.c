@@ -126,7 +126,7 @@ static int begin_with_name(struct exchange *x, enum xattr_action action, const c
 {
     if (!name)
         return libc_fail(EFAULT);
-    x->is_acl = strcmp(name, XATTR_ACCESS_ACL) == 0 || strcmp(name, XATTR_DEFAULT_ACL) == 0;
+    x->is_acl = xattr_is_acl(name);
     if (*name && !x->is_acl && strncmp(name, XATTR_PREFIX, sizeof XATTR_PREFIX - 1) != 0)
         return libc_fail(ENOTSUP);
     const size_t length = strlcpy(x->argument, name, XATTR_NAME_BYTES);

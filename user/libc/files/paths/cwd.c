@@ -55,6 +55,11 @@ err_t path_enter_directory(handle_t server, const struct start *s, void *directo
     o.flags = OPEN_DIRECTORY;
     if (err == E_INVALID) /* a server of release 0.3 or earlier */
         err = path_send_open(server, s, &o);
+    if (!err && s->mount >= NET_FIRST) { /* a lookup of "." needs the server's permission to search */
+        err = path_send_attributes(server, &(struct start){.mount = s->mount, .directory = o.handle, .path = "."}, &a);
+        if (err)
+            os_handle_close(o.handle);
+    }
     *(handle_t *)directory_out = err ? HANDLE_NONE : o.handle;
     return err;
 }

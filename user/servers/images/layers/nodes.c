@@ -73,7 +73,8 @@ static err_t attributes(const struct vfs *v, const struct vfs_node *node, struct
 /* A layer is private, so modes restrict no role. Programs of the user role take themselves for root. */
 struct vfs layer_vfs(struct layer *l, const struct file_ids *ids)
 {
-    static const struct vfs_ops ops = {describe, lookup, parent, read_link, is_same, contains, NULL, NULL, attributes};
+    static const struct vfs_ops ops = {
+        describe, lookup, parent, read_link, is_same, contains, .attributes = attributes};
     return (struct vfs){&ops, l,  OWNER_ADMIN, user_is_account(l->user) && !layer_is_build(l) ? l->user : OWNER_ADMIN,
                         true, ids};
 }

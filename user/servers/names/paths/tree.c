@@ -10,6 +10,7 @@
 #include "tasks/tasks.h"
 
 #include <base/assert.h>
+#include <base/try.h>
 #include <os/ration.h>
 #include <os/service.h>
 #include <os/shares.h>

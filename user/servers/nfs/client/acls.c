@@ -285,6 +285,15 @@ static err_t get(struct node *node, const struct identity *who, enum list_kind k
     return encode(lists[kind], call);
 }
 
+/* Linux checks the file first, and only then finds that NFS has no attributes of users. */
+static err_t refuse_other(struct node *node, const struct identity *who, bool changes)
+{
+    if (node->attributes.type != NF3REG && !node_is_directory(node))
+        return changes ? E_NOT_PERMITTED : E_NOT_FOUND;
+    TRY(node_permits(node, who, changes ? ACCESS3_MODIFY : ACCESS3_READ));
+    return E_NOT_SUPPORTED;
+}
+
 err_t acls_xattr(struct node *node, const struct identity *who, struct vfs_xattr_call *call)
 {
     call->result_bytes = 0;
@@ -301,5 +310,5 @@ err_t acls_xattr(struct node *node, const struct identity *who, struct vfs_xattr
         const uint32_t value_bytes = call->action == XATTR_ACTION_REMOVE ? 0 : call->argument_bytes - name_bytes;
         return replace(node, who, kind, (const char *)call->argument + name_bytes, value_bytes);
     }
-    return E_NOT_SUPPORTED;
+    return refuse_other(node, who, vfs_xattr_changes(call->action));
 }

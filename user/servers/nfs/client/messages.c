@@ -70,7 +70,7 @@ const struct identity *identity_find(const struct identity *like)
 #define PROCEDURE(name, number, arguments, result)                                                                     \
     CODEC(arguments)                                                                                                   \
     CODEC(result)                                                                                                      \
-    const struct procedure name = {number, code_##arguments, code_##result, sizeof(result)};
+    const struct procedure name = {number, code_##arguments, code_##result, sizeof(result), NULL};
 #define DEFINE_PROCEDURE(NAME) PROCEDURE(nfs_##NAME, NFS3_##NAME, NAME##3args, NAME##3res)
 
 NFS_PROCEDURES(DEFINE_PROCEDURE)
@@ -98,10 +98,11 @@ static bool code_listing_head(ZDR *zdr, void *value)
            (head->status != NFS3_OK || zdr_cookieverf3(zdr, head->verifier));
 }
 
-const struct procedure any_NULL = {0, code_void, code_void, 0};
-const struct procedure nfs_READDIR = {NFS3_READDIR, code_READDIR3args, code_listing_head, sizeof(struct listing_head)};
+const struct procedure any_NULL = {0, code_void, code_void, 0, NULL};
+const struct procedure nfs_READDIR = {NFS3_READDIR, code_READDIR3args, code_listing_head, sizeof(struct listing_head),
+                                      NULL};
 const struct procedure nfs_READDIRPLUS = {NFS3_READDIRPLUS, code_READDIRPLUS3args, code_listing_head,
-                                          sizeof(struct listing_head)};
+                                          sizeof(struct listing_head), NULL};
 
 bool message_next_entry(ZDR *zdr, bool is_plus, entryplus3 *e, bool *is_end_out)
 {

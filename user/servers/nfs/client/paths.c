@@ -279,9 +279,22 @@ err_t paths_rename(struct walk *w, const struct vfs_path *from, const struct vfs
     RETURN_AFTER_RETRIES(w, FOR_OPENING, try_rename(w, from, to, flags))
 }
 
+/* The server leaves this to its clients, which apply it as Linux does with fs.protected_hardlinks. */
+static err_t check_link_source(const struct walk *w, struct node *node)
+{
+    const fattr3 *a = &node->attributes;
+    if (w->client.user == OWNER_ADMIN || a->uid == w->client.who->uid)
+        return E_OK;
+    if (a->type != NF3REG || vfs_without_set_ids(a->mode) != a->mode)
+        return E_NOT_PERMITTED;
+    const err_t err = node_permits(node, w->client.who, access_for(node, MAY_READ | MAY_WRITE));
+    return err == E_ACCESS ? E_NOT_PERMITTED : err;
+}
+
 static err_t add_link(struct walk *w, struct node *node, const struct vfs_place *to)
 {
     TRY(begin_change(w));
+    TRY(check_link_source(w, node));
     TRY(writes_flush(node));
     TRY(changes_link(node, name_at(to), w->client.who));
     events_of_new_name(name_at(to), FILE_REGULAR, node);

@@ -185,7 +185,7 @@ static err_t dispatch_to(const struct service *service, struct request *r)
         return service->dispatch(service->handlers, r);
     if (is_file != (service->number == FILE_SERVICE || service->number == DIRECT_READ_SERVICE))
         return E_BAD_SYSCALL;
-    if (service->number == NET_MOUNTS_SERVICE)
+    if (service->number == NET_MOUNTS_SERVICE || TAG_OP(r->in.tag) == INOTIFY_OP_RESUME) /* these need no server */
         return service->dispatch(service->handlers, r);
     if (is_removed)
         return E_IO;
