@@ -38,9 +38,9 @@ static uint32_t tag_of(const nfsacl_ace *entry)
 
 static uint32_t permissions_of(struct acl acl, uint32_t tag)
 {
-    for (const nfsacl_ace *e = acl.entries; e < acl.entries + acl.count; e++)
-        if (tag_of(e) == tag)
-            return e->perm & 7;
+    for (uint32_t i = 0; i < acl.count; i++)
+        if (tag_of(&acl.entries[i]) == tag)
+            return acl.entries[i].perm & 7;
     return 0;
 }
 
