@@ -16,6 +16,10 @@
 /* The files of a mount have this device plus the mount's number, which is below NET_MOUNTS_MAX. */
 #define FILE_DEVICE_NET_FIRST 0x40u
 
+/* For file.flags on a directory in a mount. What a task changes from there does not keep it from going back to a
+ * checkpoint. A file that it opens from there has the flag too, which then holds for appends. */
+#define OPEN_TASK_OUTPUT 0x400000u
+
 enum net_mount_flags { NET_MOUNT_READ_ONLY = 1 };
 
 enum net_mount_state {

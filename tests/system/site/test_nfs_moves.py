@@ -254,3 +254,92 @@ def test_a_change_after_the_checkpoint_loses_the_attempt(work, change):
     work.await_log("changed")
     work.lose()
     work.await_log("it has changed files on NFS since then")
+
+
+# ---- the output file ----
+
+def submit_counter(work, *options, checkpoint="1s"):
+    """It prints numbers, and after the last one "end" and that number. Returns the warnings."""
+    work.put("script", (f"#!/bin/sh\n#SHOAL --checkpoint {checkpoint}\nn=0\nuntil [ -e {work.stop} ]; do n=$((n + 1)); echo $n; "
+                        "sleep 0.05; done\necho end $n >&2\n").encode())
+    done = work.carol(f"cd {work.path} && sbatch -J {work.name} {' '.join(options)} script")
+    ok(done)
+    work.sh.until(lambda: (found := list(work.real.glob("*.out"))) and found[0].stat().st_size, "it has printed")
+    if work.node() == 1:
+        work.move()
+    return done.stderr.decode()
+
+
+def has_each_line_once(output):
+    *numbers, end, last = output.read_text().split()
+    return (numbers, end) == ([str(n + 1) for n in range(int(last))], "end")
+
+
+def await_growth(work, output):
+    size = output.stat().st_size
+    work.sh.until(lambda: output.stat().st_size > size, "it has printed more")
+
+
+def test_slurms_output_file_has_each_line_once_although_a_paused_node_wakes(work):
+    sh = work.sh
+    warnings = submit_counter(work)
+    assert f"no undo covers {work.path}, which is on NFS" in warnings and "output file" not in warnings
+    output, = work.real.glob("slurm-*.out")
+    mode = output.stat().st_mode
+    work.await_checkpoint()
+    await_growth(work, output)
+    node, moves = work.node(), movable.row(sh, work.name)["moves"]
+    sh.cluster.pause(node)
+    try:
+        movable.await_moves(sh, work.name, moves + 1)
+    finally:
+        sh.cluster.resume(node)
+    movable.await_boot(sh, [node])
+    work.await_checkpoint()
+    work.lose()
+    movable.await_moves(sh, work.name, moves + 2)
+    assert f"The later output is kept in {work.path}/{output.name}.~1~" in work.finish()
+    assert has_each_line_once(output) and output.stat().st_mode == mode
+    assert sorted(path.name for path in work.real.glob("slurm-*")) == [output.name + end for end in ("", ".~1~", ".~2~")]
+    assert "COMPLETED" in work(f"sacct -X -n -o state --name {work.name}")
+
+
+def test_the_output_file_goes_back_to_the_same_checkpoint_twice(work):
+    submit_counter(work, checkpoint="1h")
+    output, = work.real.glob("*.out")
+    work.suspend()
+    work.resume()
+    for _ in range(2):
+        await_growth(work, output)
+        moves = movable.row(work.sh, work.name)["moves"]
+        work.lose()
+        movable.await_moves(work.sh, work.name, moves + 1)
+    work.finish()
+    assert has_each_line_once(output)
+
+
+def test_the_output_file_goes_back_to_the_start(work):
+    submit_counter(work, "--exclude=node1", checkpoint="1h")
+    output, = work.real.glob("*.out")
+    work.lose()
+    work.await_log("starts from the beginning: it was lost before its first checkpoint")
+    work.finish()
+    assert has_each_line_once(output)
+
+
+@pytest.mark.parametrize("sharing", ["appended", "foreign"])
+def test_an_output_file_that_others_may_write_stays_as_it_is(work, sharing):
+    warnings = submit_counter(work, "-o log.out", "--open-mode=append" * (sharing == "appended"), checkpoint="1h")
+    assert ("give each task an output file of its own" in warnings) == (sharing == "appended")
+    work("echo foreign >>log.out")
+    work.suspend()
+    work.resume()
+    await_growth(work, work.real / "log.out")
+    work.lose()
+    work.await_log("it has changed files on NFS since then")
+    assert not list(work.real.glob("log.out.*"))
+
+
+def test_only_a_job_with_checkpoints_on_nfs_is_warned(work):
+    for options in "--movable", "--checkpoint 1m --directory /tmp":
+        assert work.carol(f"cd {work.path} && run --job {options} true").stderr == b""

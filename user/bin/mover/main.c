@@ -37,6 +37,7 @@ void fail(enum mover_status status, const char *format, ...)
     vprintf(format, arguments);
     va_end(arguments);
     undo_abandon(status);
+    nfs_outputs_abandon();
     fflush(stdout);
     close(STDOUT_FILENO); /* the job server thaws the task now */
     remove_unfinished();

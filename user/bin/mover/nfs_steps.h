@@ -23,6 +23,11 @@ void nfs_files_try(void);
 
 /* ---- restore_files.c ---- */
 
-/* Before an undo. It changes no file, and gives the handles to restored_set(). */
+/* Before an undo. It changes no file that exists, and gives the handles to restored_set(). */
 void nfs_files_restore(void);
 handle_t nfs_memory_restore(uint64_t serial);
+
+/* ---- outputs.c ---- */
+
+void nfs_outputs_finish(void);  /* when little else can fail */
+void nfs_outputs_abandon(void); /* when the mover fails */

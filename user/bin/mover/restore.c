@@ -308,6 +308,7 @@ void task_restore(void)
     restore_processes();
     nodes_finish();
     queues_finish();
+    nfs_outputs_finish();
     sockets_note_pause();
     IMAGE_EACH (const struct process_record, p, RECORD_PROCESS, ANY_OWNER) {
         restore_signals(&p->process);

@@ -129,6 +129,9 @@ bool path_join(const char *base, const char *path, char *to, size_t capacity);
 /* directory.c: sets s->directory, before inputs_resolve(). `kept`: what an update keeps, or NULL. */
 bool directory_resolve(struct control_submission *s, const struct sched_spec *source, const struct sched_spec *kept);
 
+/* nfs_risks.c: for a complete draft. */
+void warn_of_changes_on_nfs(struct control_submission *s);
+
 /* dependencies.c: adds those of `source` to s->draft. */
 err_t dependencies_resolve(struct control_submission *s, const struct sched_spec *source);
 

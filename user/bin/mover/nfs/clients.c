@@ -85,9 +85,14 @@ void nfs_watches_resume(void)
 }
 
 /* Only an admin's task can have had the rights of another user. */
+uint32_t nfs_user_of(const struct saved_net_file *file)
+{
+    return mover.owner == OWNER_ADMIN ? file->user : mover.owner;
+}
+
 err_t nfs_load(uint32_t number, enum saved_net_kind what, const struct saved_net_file *file, handle_t *file_out)
 {
-    const handle_t client = nfs_client(number, mover.owner == OWNER_ADMIN ? file->user : mover.owner);
+    const handle_t client = nfs_client(number, nfs_user_of(file));
     if (!client)
         return E_NO_ENTRY;
     return capture_load(client, os_deadline_ms(ANSWER_MS), what, 0, file, sizeof *file, mover.authority, HANDLE_NONE,

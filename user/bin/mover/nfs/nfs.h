@@ -25,6 +25,7 @@ const char *nfs_name(uint32_t number);
 /* Visits the clients that run on this node, with the admin role's rights. */
 void nfs_each_client(void (*visit)(uint32_t number, handle_t client));
 
+uint32_t nfs_user_of(const struct saved_net_file *file); /* with whose rights the task has it */
 /* `what` is SAVED_NET_FILE or SAVED_NET_TRIAL, and the owner's rights apply. E_NO_ENTRY also if the mount was removed.
  */
 err_t nfs_load(uint32_t number, enum saved_net_kind what, const struct saved_net_file *file, handle_t *file_out);
@@ -33,3 +34,12 @@ const char *nfs_loss_text(err_t err);
 bool nfs_is_silent(err_t err); /* whether the error means that the server does not answer */
 /* For messages, so it may be shortened. It is valid until the next call. */
 const char *nfs_path_text(uint32_t number, const struct saved_net_file *file);
+
+/* ---- restore_files.c ---- */
+
+handle_t nfs_reopen(uint32_t number, const struct saved_net_file *saved);
+
+/* ---- outputs.c ---- */
+
+/* Copies what the checkpoint had of an output file, and makes the image's records refer to the copy. */
+void nfs_output_copy(uint32_t number, const struct saved_net_file *saved);

@@ -17,7 +17,7 @@ static uint32_t number_of(const struct saved_net_file *saved)
     return endpoint->server - TO_FIRST_MOUNT;
 }
 
-static handle_t reopen(uint32_t number, const struct saved_net_file *saved)
+handle_t nfs_reopen(uint32_t number, const struct saved_net_file *saved)
 {
     handle_t file = HANDLE_NONE;
     const err_t err = nfs_load(number, SAVED_NET_FILE, saved, &file);
@@ -35,7 +35,10 @@ void nfs_files_restore(void)
 {
     nfs_each_client(expire_attributes);
     IMAGE_EACH (const struct saved_net_file, saved, RECORD_NET_FILE, ANY_OWNER)
-        restored_set(record_of(saved)->owner, reopen(number_of(saved), saved));
+        if (!mover.is_exact && saved->kind == FILE_REGULAR && saved->flags & OPEN_TASK_OUTPUT)
+            nfs_output_copy(number_of(saved), saved);
+    IMAGE_EACH (const struct saved_net_file, saved, RECORD_NET_FILE, ANY_OWNER)
+        restored_set(record_of(saved)->owner, nfs_reopen(number_of(saved), saved));
 }
 
 handle_t nfs_memory_restore(uint64_t serial)

@@ -23,6 +23,7 @@
 
 #include "../slurm/slurm.h"
 #include "inherited.h"
+#include "own_output.h"
 #include "slurm/submit/waiting.h"
 
 #define STATUS_NOT_STARTED 126
@@ -36,6 +37,7 @@ struct start {
     size_t variable_count;
     uint64_t caller;
     bool appends, awaits_nodes, is_slurm, is_step, holds, leads_session;
+    bool is_own[3]; /* of the streams; see own_output.h */
 };
 
 static uint64_t number_in(const char *name)
@@ -162,10 +164,14 @@ static struct pattern_values values_of_task(const struct start *s)
                                    .node = needs_names ? slurm_own_node_name() : ""};
 }
 
+static bool move_to(int target, int fd)
+{
+    return fd == target || (fd >= 0 && dup2(fd, target) == target && close(fd) == 0);
+}
+
 static bool open_as(int target, const char *path, int flags)
 {
-    const int fd = open(path, flags, 0666);
-    return fd == target || (fd >= 0 && dup2(fd, target) == target && close(fd) == 0);
+    return move_to(target, open(path, flags, 0666));
 }
 
 /* Without a file of its own, the standard error goes with the output. Writes append, so tasks can share a file. */
@@ -183,6 +189,8 @@ static bool open_streams(const struct start *s, const struct pattern_values *val
         bool cannot_open;
         if (joins)
             cannot_open = dup2(STDOUT_FILENO, fd) != fd;
+        else if (s->is_own[fd] && move_to(fd, own_output_open(paths[fd], number_in("SHOAL_ATTEMPT") > 1)))
+            cannot_open = false;
         else
             cannot_open = s->streams[fd] && !open_as(fd, paths[fd], open_flags);
         if (cannot_open) {
@@ -295,6 +303,8 @@ int task_start_run(int argc, char **argv)
         CLI_TEXT("title", 0, &s.title),
         CLI_TEXT("partition", 0, &s.partition),
         CLI_FLAG("append", 0, &s.appends),
+        CLI_FLAG("own-output", 0, &s.is_own[STDOUT_FILENO]),
+        CLI_FLAG("own-error", 0, &s.is_own[STDERR_FILENO]),
         CLI_FLAG("await-nodes", 0, &s.awaits_nodes),
         CLI_FLAG("slurm", 0, &s.is_slurm),
         CLI_FLAG("step", 0, &s.is_step),

@@ -260,6 +260,7 @@ static err_t resolve(struct control_submission *s, const struct sched_draft *sou
         getentropy(&spec->agents_secret, sizeof spec->agents_secret) != 0)
         return control_fail(s->control, E_IO, "no random number for the job's agents: %s", strerror(errno));
     warn_of_unsent_mail(s, source);
+    warn_of_changes_on_nfs(s);
     if (s->level && sched_spec_level(spec) > s->level) /* a scheduler of release 0.2 would ignore the option */
         return control_fail(
             s->control, E_CONFLICT,

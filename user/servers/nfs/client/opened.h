@@ -22,6 +22,7 @@ struct opened {
     struct listing listing;
     uint32_t errors_at_write, errors_at_sync; /* how many of the node's write errors each call has reported */
     uint64_t task;                            /* the movable task that has last written through it, or 0 */
+    uint64_t own_bytes;                       /* with OPEN_TASK_OUTPUT: the size if nobody else has written */
     struct list in_closing;
 };
 

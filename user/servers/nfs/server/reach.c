@@ -1,7 +1,8 @@
 /* No journal covers a mount, so a task that has changed one cannot go back to an earlier checkpoint. Its first change
  * after each checkpoint is therefore taken back until the scheduler has recorded that; see docs/internals/undo.md.
  *
- * A store to a shared mapping makes no request. So the mapping counts as the change, and refuses checkpoints. */
+ * A store to a shared mapping makes no request. So the mapping counts as the change, and refuses checkpoints.
+ * A task's output file is exempt, because the mover can take it back. */
 #include <os/capture.h>
 
 #include "server.h"
@@ -13,20 +14,31 @@ static err_t record(const struct request *r)
 
 err_t reach_change_path(const struct caller *caller, bool is_guess)
 {
-    const struct request *r = container_of(caller, struct worker, caller)->request;
-    if (!request_mark(r).journal)
+    const struct worker *w = container_of(caller, struct worker, caller);
+    if (!request_mark(w->request).journal || w->bind & OPEN_TASK_OUTPUT)
         return E_OK;
     if (is_guess)
         return E_AGAIN;
+    return record(w->request);
+}
+
+static err_t change_file(const struct request *r, bool is_exempt)
+{
+    const struct task_mark mark = request_mark(r);
+    if (mark.task)
+        worker_of(r)->file->task = mark.task;
+    if (!mark.journal || is_exempt)
+        return E_OK;
     return record(r);
 }
 
 err_t reach_change_file(const struct request *r)
 {
-    const struct task_mark mark = request_mark(r);
-    if (mark.task)
-        worker_of(r)->file->task = mark.task;
-    if (!mark.journal)
-        return E_OK;
-    return record(r);
+    return change_file(r, false);
+}
+
+err_t reach_write(const struct request *r, uint64_t offset)
+{
+    const uint32_t flags = worker_of(r)->file->flags;
+    return change_file(r, flags & OPEN_TASK_OUTPUT && flags & OPEN_APPEND && offset == FILE_OFFSET_OWN);
 }

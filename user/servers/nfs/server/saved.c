@@ -60,6 +60,8 @@ static err_t save_file(struct request *r, bool flushes, struct capture_save_out 
     err_t err = E_OK;
     if (flushes && o->flags & OPEN_WRITE)
         err = writes_flush(o->node);
+    if (flushes && !err && o->flags & OPEN_WRITE && o->own_bytes != o->node->bytes)
+        o->flags &= ~OPEN_TASK_OUTPUT;
     describe(o, saved);
     CAPTURE_RECORD(out, saved);
     out->refusal = obstacle_of(o);
@@ -130,6 +132,7 @@ static err_t give_file(struct node *node, const struct client *client, const str
     if (!o)
         return E_NO_MEMORY;
     o->position = saved->position;
+    o->own_bytes = saved->bytes;
     o->errors_at_sync = node->write_errors;
     memcpy(o->listing.verifier, saved->verifier, sizeof saved->verifier);
     out->made_give = true;

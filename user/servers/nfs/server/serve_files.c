@@ -47,8 +47,10 @@ static err_t on_read_bulk(struct request *r, const struct file_read_bulk_in *in,
 
 static err_t write_bytes(struct request *r, uint64_t offset, const void *from, uint32_t bytes, uint32_t *count_out)
 {
-    TRY(reach_change_file(r));
-    return opened_write(file_of(r), offset, from, bytes, count_out);
+    TRY(reach_write(r, offset));
+    TRY(opened_write(file_of(r), offset, from, bytes, count_out));
+    file_of(r)->own_bytes += *count_out;
+    return E_OK;
 }
 
 static err_t on_write(struct request *r, const struct file_write_in *in, struct file_write_out *out)
@@ -193,7 +195,9 @@ static err_t on_xattr(struct request *r, const struct file_xattr_in *in, struct 
 static err_t on_flags(struct request *r, const struct file_flags_in *in, struct file_flags_out *out)
 {
     struct opened *o = file_of(r);
-    const uint32_t mask = in->mask & (OPEN_APPEND | OPEN_DIRECT);
+    uint32_t mask = in->mask & (OPEN_APPEND | OPEN_DIRECT);
+    if (node_is_directory(o->node))
+        mask |= in->mask & OPEN_TASK_OUTPUT;
     out->flags = o->flags = (o->flags & ~mask) | (in->value & mask);
     return E_OK;
 }

@@ -27,7 +27,7 @@ err_t directory_of_badge(const struct request *r, uint64_t badge, uint64_t *id_o
     if (!o || !node_is_directory(o->node))
         return E_NOT_DIRECTORY;
     *id_out = id_of_node(o->node);
-    worker_of(r)->bind |= o->flags & OPEN_BIND_BITS;
+    worker_of(r)->bind |= o->flags & (OPEN_BIND_BITS | OPEN_TASK_OUTPUT);
     walk_of(r)->is_read_only |= (o->flags & OPEN_BIND_READ_ONLY) != 0;
     return E_OK;
 }

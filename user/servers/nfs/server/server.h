@@ -22,7 +22,7 @@ struct worker {
     uint64_t deadline;   /* of the request's waits */
     struct opened *file; /* of a request of file.msg */
     struct walk walk;    /* of a request for a path */
-    uint32_t bind;       /* OPEN_BIND_BITS, which it passes on to what it opens */
+    uint32_t bind;       /* OPEN_BIND_BITS and OPEN_TASK_OUTPUT, which it passes on to what it opens */
     _Alignas(8) char scratch[IPC_LENT_MAX];
 };
 
@@ -73,6 +73,7 @@ err_t special_bind(struct walk *w, const struct vfs_path *path, uint32_t mode, h
 /* reach.c. After an error, the request must change nothing. */
 err_t reach_change_path(const struct caller *caller, bool is_guess); /* see client_announce_change */
 err_t reach_change_file(const struct request *r);
+err_t reach_write(const struct request *r, uint64_t offset);
 
 /* saved.c */
 extern const struct capture_server capture_handlers;

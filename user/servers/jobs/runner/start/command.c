@@ -5,12 +5,14 @@
  * It runs where the submitter ran. In the submitter's own image it comes after `image run`, so paths mean the same and
  * the stored variables override the image's. Otherwise it comes first. */
 #include <abi/mounts.h>
+#include <base/levels.h>
 #include <images/start.h>
+#include <jobs/output_files.h>
 #include <jobs/umask.h>
 
 #include "runner/runner.h"
 
-#define OWN_WORDS_MAX 21u /* with the final NULL */
+#define OWN_WORDS_MAX 23u /* with the final NULL */
 
 static const char **add_item(const char **at, const char *option, const struct sched_spec *spec, char tag)
 {
@@ -29,6 +31,11 @@ static const char **add_flag(const char **at, const char *option, bool is_set)
     return at;
 }
 
+static bool goes_back(const struct sched_spec *spec, char tag)
+{
+    return output_file_goes_back(spec, sched_item_next(spec, tag, NULL)) && format_level() >= LEVEL_SAVED_NFS;
+}
+
 /* A health check gets only the variables. */
 static const char **add_options(const char **at, const struct sched_spec *spec, bool is_check)
 {
@@ -42,6 +49,8 @@ static const char **add_options(const char **at, const struct sched_spec *spec, 
     at = add_item(at, "--title", spec, SCHED_TITLE);
     at = add_item(at, "--partition", spec, SCHED_PARTITION);
     at = add_flag(at, "--append", spec->append);
+    at = add_flag(at, "--own-output", goes_back(spec, SCHED_STDOUT));
+    at = add_flag(at, "--own-error", goes_back(spec, SCHED_STDERR));
     at = add_flag(at, "--await-nodes", spec->allocation);
     return add_flag(at, "--slurm", sched_spec_note(spec, SCHED_NOTE_SLURM));
 }

@@ -1,0 +1,46 @@
+#include "own_output.h"
+
+#include <abi/net_mounts.h>
+#include <fcntl.h>
+#include <idl/file.h>
+#include <jobs/store.h>
+#include <shoal/fd.h>
+#include <shoal/files.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+/* An earlier attempt may still run on a node that was paused or cut off. It cannot write to a new file. */
+static int open_in(int directory, const char *name, bool follows_an_attempt)
+{
+    struct stat status;
+    mode_t mode = 0666;
+    if (fstat(directory, &status) != 0 || !file_device_is_net(status.st_dev))
+        return -1;
+    const bool exists = fstatat(directory, name, &status, AT_SYMLINK_NOFOLLOW) == 0;
+    if (exists && (!S_ISREG(status.st_mode) || status.st_nlink > 1))
+        return -1;
+    if (file_flags(shoal_fd_handle(directory), DEADLINE_NEVER, OPEN_TASK_OUTPUT, OPEN_TASK_OUTPUT, NULL))
+        return -1;
+    if (exists && follows_an_attempt) {
+        if (faccessat(directory, name, W_OK, 0) != 0 || unlinkat(directory, name, 0) != 0)
+            return -1;
+        mode = status.st_mode & 0777;
+    }
+    return openat(directory, name, O_WRONLY | O_CREAT | O_TRUNC | O_APPEND | O_NOFOLLOW, mode);
+}
+
+int own_output_open(const char *path, bool follows_an_attempt)
+{
+    char above[STORE_PATH_MAX];
+    const char *slash = strrchr(path, '/');
+    if (!slash)
+        return -1;
+    strlcpy(above, path, (size_t)(slash - path) + 1);
+    const int directory = open(above, O_PATH | O_DIRECTORY);
+    if (directory < 0)
+        return -1;
+    const int fd = open_in(directory, slash + 1, follows_an_attempt);
+    close(directory);
+    return fd;
+}
