@@ -31,3 +31,7 @@ op release_lock 5 "For the admin role. The client releases the NLM locks of this
 
 op started 6 "The mounts whose clients this node has started, with one bit for each number"
   out u32 numbers
+
+op site_path 7 "Where the mount also appears. It is empty if there is no such mount, or if the mount has no site path"
+  in  string name[31]
+  out string path[127]

@@ -71,7 +71,7 @@ const char *sched_volume_read(const char *text, struct sched_volume *v)
     if (*text && !v->is_read_only && strcmp(text, ":rw") != 0)
         return "only :ro or :rw can follow the paths";
     if (!sched_path_is_shared(v->source))
-        return "the first path must be in " MOUNT_DATA " or in a mount under " NET_DIRECTORY ", which all nodes share";
+        return "the first path must be in " MOUNT_DATA " or in an NFS mount, which all nodes share";
     return sched_volume_check_target(v->target);
 }
 

@@ -257,6 +257,9 @@ static bool add_volume(struct sched_draft *d, const char *value)
     uint32_t count = 0;
     if (matches(value, SCHED_NONE))
         return d->drops_volumes = true;
+    char buffer[sizeof(struct sched_volume)];
+    if (d->rename_volume)
+        value = d->rename_volume(value, buffer, sizeof buffer);
     const char *why = sched_volume_read(value, &(struct sched_volume){0});
     SCHED_EACH_ITEM(other, &d->spec, SCHED_VOLUME)
     {

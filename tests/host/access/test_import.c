@@ -5,6 +5,7 @@
 #include "world.h"
 
 #include <base/levels.h>
+#include <mounts/record.h>
 #include <os/account.h>
 #include <os/account_site_map.h>
 #include <sanitizer/lsan_interface.h>
@@ -402,6 +403,57 @@ static void test_an_interrupted_import_can_be_repeated(void)
     CHECK(unlink("keys/asmith") == 0);
 }
 
+static void check_shared_group(void)
+{
+    CHECK_STRING(caller(ALICE_ID), "1001:1001 2000");
+    CHECK_STRING(caller(BOB_ID), "4000000000:2000 1001");
+    CHECK_EQUAL(site_map_shown_group(&map, 1001), group_id("alice.group"));
+    CHECK(os_group_has_member(shoal_cluster(), group_id("alice.group"), ALICE_ID));
+}
+
+static void test_a_group_with_its_leaders_name_keeps_its_members(void)
+{
+    for (int was_private = 0; was_private < 2; was_private++) {
+        (was_private ? begin_imported : begin)();
+        write_file("group", "alice:x:1001:bob\nalice-2:x:2002:\nlab:x:2000:alice,carol\n" END);
+        keep_world();
+        check_every_interruption(ALL " --prune --apply", check_shared_group);
+        CHECK_EQUAL(IMPORT(ALL " --prune --apply"), 0);
+        CHECK_STRING(output, "There is nothing to change.\n");
+    }
+    write_file("group", GROUPS END);
+    CHECK_EQUAL(IMPORT(ALL " --prune --apply"), 0);
+    CHECK_STRING(output, "remove bob from group alice.group\nMade these changes.\n");
+    write_file("group", GROUPS "carol:x:3000:bob\n" END); /* it is not her primary group */
+    CHECK_EQUAL(IMPORT(ALL " --apply"), 0);
+    CHECK_STRING(output, "create group carol.group: gid 3000\nadd bob to group carol.group\nMade these changes.\n");
+    write_file("group", GROUPS "bob:x:3001:alice\nbob.group:x:3002:\n" END);
+    CHECK_EQUAL(IMPORT(ALL), SKIPPED);
+    CHECK_SAYS("its name belongs to an account, and the lists have bob.group too");
+}
+
+static void test_homes_give_their_mount_its_site_path(void)
+{
+    static const char before[] = "mounts 1\n1 0 rw home h /srv\n";
+    char text[128] = "", home[ACCOUNT_HOME_BYTES];
+    begin_imported();
+    CHECK(!shoal_put(shoal_cluster(), DEADLINE_NEVER, MOUNTS_KEY, before, strlen(before), SHOAL_ANY_REVISION, NULL));
+    CHECK_EQUAL(IMPORT(ALL " --homes /home"), 2);
+    CHECK(IMPORT(ALL " --homes /data/users=/net/home") == 0 && !strstr(output, "mount"));
+    CHECK(IMPORT(ALL " --homes /home=/net/home/people") == 0 && !strstr(output, "mount"));
+    const uint32_t level = world->level;
+    world->level = LEVEL_SITE_PATHS - 1;
+    CHECK(IMPORT(ALL " --homes /home=/net/home --apply") == 0 && !strstr(output, "mount"));
+    world->level = level;
+    CHECK_EQUAL(IMPORT(ALL " --homes /home=/net/home --apply"), 0);
+    CHECK_STRING(output, "mount /net/home also at /home\nMade these changes.\n");
+    CHECK(!shoal_get(shoal_cluster(), DEADLINE_NEVER, MOUNTS_KEY, text, sizeof text - 1, NULL, NULL));
+    CHECK_STRING(text, "mounts 1\n1 0 rw,at=/home home h /srv\n");
+    CHECK_EQUAL(IMPORT(ALL " --homes /home=/home --apply"), 0);
+    os_account_home(shoal_cluster(), ALICE_ID, "alice", home);
+    CHECK_STRING(home, "/home/a/alice");
+}
+
 int main(void)
 {
     char folder[] = "/tmp/shoal-import-XXXXXX";
@@ -416,6 +468,8 @@ int main(void)
     RUN(test_a_cut_list_changes_nothing);
     RUN(test_renames_and_removals_need_their_options);
     RUN(test_key_files_as_people_save_them);
+    RUN(test_a_group_with_its_leaders_name_keeps_its_members);
+    RUN(test_homes_give_their_mount_its_site_path);
     RUN(test_an_interrupted_import_can_be_repeated);
     CHECK(!unlink("keys/bob") && !unlink("passwd") && !unlink("group") && !rmdir("keys") && !rmdir(folder));
     return 0;

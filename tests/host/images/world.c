@@ -7,6 +7,7 @@
 #include <fcntl.h>
 #include <idl/net.h>
 #include <idl/scratch.h>
+#include <os/account_site.h>
 #include <os/service.h>
 #include <os/startup.h>
 #include <shoal/format_level.h>
@@ -127,6 +128,16 @@ struct request *request_on(handle_t object)
 bool shoal_net_has_mounts(void)
 {
     return false;
+}
+
+uint32_t shoal_net_table(void *text_out, uint32_t capacity)
+{
+    return 0;
+}
+
+err_t os_site_user(handle_t cluster, uint32_t user, struct site_user *user_out)
+{
+    return E_NOT_FOUND;
 }
 
 err_t shoal_network(handle_t *net_out)

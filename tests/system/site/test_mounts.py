@@ -1,4 +1,4 @@
-"""NFS mounts in a cluster: the command, the clients' lives, and /net for logins, jobs, images and SFTP."""
+"""NFS mounts in a cluster: the command, the clients' lives, and /net and site paths for logins, jobs, images and SFTP."""
 import json
 import os
 from pathlib import Path
@@ -93,7 +93,7 @@ def test_each_node_starts_its_own_client_at_the_first_use(sh, alice, files):
     assert [clients(sh, node) for node in (1, 2, 3)] == [["nfs-open"], [], []]
     assert ok(alice("cd /net/open && on 2 cat hello && cd .. && pwd && cat open/../open/hello")) == "hello\n/net\nhello\n"
     assert [clients(sh, node) for node in (2, 3)] == [["nfs-open"], []]
-    assert sh.json("mount list") == [{"name": "open", "path": "/net/open", "host": HOST, "export": "/open",
+    assert sh.json("mount list") == [{"name": "open", "path": "/net/open", "site_path": None, "host": HOST, "export": "/open",
                                       "read_only": False, "state": "up", "reason": None}]
     assert sh("mount").split() == ["PATH", "SOURCE", "MODE", "STATE", "/net/open", f"{HOST}:/open", "rw", "up"]
     assert "exists" in sh(f"mount add open {HOST}:/home", status=1)
@@ -226,3 +226,142 @@ def test_a_dead_server_stalls_only_its_users_and_they_can_be_killed(sh, alice, f
         sh.cluster.heal(SWITCH_PORT)
     sh("job wait patient")
     assert (folder / "late").read_text() == "done\n"
+
+
+# ---- site paths ----
+
+PROJECTS = "/nfs/lab/projects"
+
+
+@pytest.fixture(scope="module")
+def projects(sh, files):
+    """The server's folder of PROJECTS."""
+    sh(f"mount at open {PROJECTS}")
+    sh.until(lambda: all(PROJECTS in sh("echo /nfs/*/*", node) for node in (2, 3)), "all nodes have the site path")
+    return files
+
+
+@pytest.fixture(scope="module")
+def dave(sh, server, tmp_path_factory):
+    """An account whose home is /home/dave, with what the site's other machines have left there."""
+    home = server.folder / "home/dave"
+    (home / "env/bin").mkdir(parents=True)
+    (home / "env/bin/sh").symlink_to("/bin/sh")
+    (home / "env/bin/tool").write_text("#!/home/dave/env/bin/sh\necho tool $0\n")
+    (home / "env/bin/tool").chmod(0o755)
+    (home / "current").symlink_to("/home/dave/env")
+    for path in home, *home.rglob("*"):
+        os.chown(path, 1002, 2000, follow_symlinks=False)
+    home.chmod(0o700)
+    visitor = Visitor(sh.cluster, tmp_path_factory.mktemp("dave"))
+    ok(sh.cluster.ssh(1, "access add-key dave --role account", visitor.public))
+    assert "at /net/home and /home." in sh(f"mount add home {HOST}:/home --at /home/")
+    sh("echo dave:x:1002:2000::/home/dave:/bin/sh | access import --passwd - --homes /home --apply")
+    sh.until(lambda: all("/home" in sh("echo /*", node).split() for node in (2, 3)), "all nodes have the site path")
+    return visitor
+
+
+def test_a_site_path_hides_nothing_of_shoal_and_no_other_mount(sh, projects):
+    for top in {*sh("ls /").split(), "proc", "sys", "shoal"} - {"nfs", "home", "test"}:
+        assert "the system has its own files there" in sh(f"mount at open /{top}/lab", status=2)
+    for path in "/nfs", PROJECTS, f"{PROJECTS}/inner":
+        assert f"the mount 'open' is at {PROJECTS}" in sh(f"mount add other {HOST}:/sealed --at {path}", status=1)
+    assert "no mount named 'other'" in sh("mount at other /other", status=1)
+    assert [row["site_path"] for row in sh.json("mount list") if row["name"] != "home"] == [PROJECTS]
+    assert f"/net/open is also at {PROJECTS}." in sh("mount")
+
+
+@pytest.mark.parametrize("image", [None, "debian"])
+def test_each_path_of_a_mount_keeps_its_name(sh, projects, debian, image):
+    folder = folder_in(projects, f"named-{image}")
+    (folder / "up").symlink_to("../../projects/hello")
+    here = f"{PROJECTS}/{folder.name}"
+
+    def words(script, **options):
+        return sh(f"{debian if image else ''} sh -c '{script}'", **options).split()
+
+    assert words("ls -d /nf*; ls /nfs /nfs/lab") == ["/nfs", "/nfs:", "lab", "/nfs/lab:", "projects"]
+    assert words(f"cd {here}; /bin/pwd -P; cat up; cd -P ../..; /bin/pwd -P; cd projects; /bin/pwd -P;"
+                 "cd /net/open; /bin/pwd -P") == [here, "hello", "/nfs/lab", PROJECTS, "/net/open"]
+    assert words(f"cd /; cat nfs/lab/projects/hello /tmp/..{PROJECTS}/../projects/hello") == ["hello"] * 2
+    words(f"test -d {PROJECTS} -a ! -h {PROJECTS}")
+    assert words(f"echo new >{here}/a; mv {here}/a {here}/b; ln {here}/b /net/open/{folder.name}/c; cat {here}/c") == ["new"]
+    assert sorted(path.name for path in folder.iterdir()) == ["b", "c", "up"]
+    assert words(f"cd {here}; realpath . up /net/open/hello") == [here, f"{PROJECTS}/hello", "/net/open/hello"]
+    assert words(f"df -P {here}")[-1] == PROJECTS and PROJECTS in sh("df -P").split()
+    assert f"{PROJECTS}/hello" in words("find /nfs -maxdepth 3")
+    assert words(f"rmdir {PROJECTS} || mv {PROJECTS}/ /nfs/lab/other || mv /net/open /tmp", status=1).count("busy") == 3
+    if image:
+        assert words(f"cd {here}; readlink /proc/self/cwd /proc/self/fd/0 <b; cat /shoal{PROJECTS}/hello") == [
+            here, f"{here}/b", "hello"]
+        assert f"{HOST}:/open {PROJECTS} nfs rw 0 0" in " ".join(words("cat /proc/mounts"))
+
+
+@pytest.mark.parametrize("image", ["none", "debian"])
+def test_a_home_at_its_site_path(sh, server, dave, debian, image, tmp_path):
+    home = server.folder / "home/dave"
+    (tmp_path / "sent").write_text("sent\n")
+    ok(dave(f"image default {image}"))
+    assert ok(dave("echo ~; pwd -P; on 2 pwd; current/bin/tool; on 3 /home/dave/current/bin/tool")).split() == [
+        *["/home/dave"] * 3, "tool", "current/bin/tool", "tool", "/home/dave/current/bin/tool"]
+    ok(dave.copy(tmp_path / "sent", f"/home/dave/current/{image}"))
+    script = f"echo ~ $SLURM_SUBMIT_DIR; pwd -P; cat {image}; ~/env/bin/tool"
+    submitted = dave(f"cd env; sbatch -W -o /home/dave/{image}.out --wrap '{script}'")
+    assert ok(submitted) and not submitted.stderr
+    assert (home / f"{image}.out").read_text().split() == [
+        "/home/dave", "/home/dave/env", "/home/dave/env", "sent", "tool", "/home/dave/env/bin/tool"]
+    ok(dave(f"run --job --name site-{image} --directory env --output {image}.run pwd; job wait site-{image}"))
+    assert (home / f"env/{image}.run").read_text() == "/home/dave/env\n"
+    assert ok(dave("cd env; srun -N 2 pwd")) == "/home/dave/env\n" * 2
+    ok(dave("image default none"))
+
+
+def test_an_image_keeps_its_own_homes(sh, dave, projects, debian):
+    ok(dave("image build homely --from debian 'test ! -e /nfs && mkdir -p /home/app && echo own >/home/app/file && test -d env'"))
+    script = "cat /home/app/file; ls /home; echo ~; pwd -P; cd /home; dave/env/bin/tool"
+    assert ok(dave(f"image run homely sh -c '{script}'")).split() == [
+        "own", "app", "/home/dave", "/home/dave", "tool", "dave/env/bin/tool"]
+    ok(dave("image build namesake --from homely 'mkdir /home/dave'"))
+    assert ok(dave("image run namesake sh -c 'echo ~; pwd -P; ls -d /home/dave/env'")).split() == [
+        "/home/dave", "/home/dave", "/home/dave/env"]
+
+
+def test_volumes_from_and_at_a_site_path(sh, projects, debian):
+    folder = folder_in(projects, "site-volume")
+    sh("mkdir /data/cover; echo cover >/data/cover/hello")
+    assert sh(f"image run --volume {PROJECTS}:/ref:ro debian cat /ref/hello") == "hello\n"
+    script = f"cat {PROJECTS}/hello; cd /nfs; cat lab/*/hello"
+    assert sh(f"image run --volume /data/cover:{PROJECTS} debian sh -c '{script}'") == "cover\n" * 2
+    sh(f"run --job --name at-site --image debian --volume {PROJECTS}/site-volume:/work touch /work/made; job wait at-site")
+    assert (folder / "made").exists()
+
+
+def test_a_task_that_uses_a_site_path_moves(sh, projects, debian):
+    for name, flags in ("site-plain", ""), ("site-image", "--image debian"):
+        script = f"cd {PROJECTS}; exec 3<hello; echo ready; {movable.waiting(name)}; cat - {PROJECTS}/hello <&3; /bin/pwd -P"
+        movable.start(sh, name, f"sh -c '{script}'", flags=f"--movable {flags}")
+        movable.move_on(sh, name)
+        assert movable.finish(sh, name) == f"ready\nhello\nhello\n{PROJECTS}\n"
+
+
+def test_a_rescue_login_works_while_the_server_is_down(sh, dave):
+    def rescue(command):
+        return run(*dave.ssh, "-ldave+rescue", command)
+
+    assert ok(rescue("pwd")) == "/home/dave\n"
+    ok(dave("sbatch -J unwanted --hold --wrap true"))
+    sh.cluster.cut(SWITCH_PORT)
+    try:
+        done = rescue("pwd; squeue -h -o %j --me; scancel -n unwanted; squeue -h --me")
+    finally:
+        sh.cluster.heal(SWITCH_PORT)
+    assert ok(done) == "/\nunwanted\n" and b"/home/dave: its NFS server does not answer" in done.stderr
+
+
+def test_a_running_program_follows_a_changed_site_path(sh, server, projects):
+    (server.folder / "sealed/hello").write_text("sealed\n")
+    reading = f"read word <{PROJECTS}/hello; echo $word"
+    assert sh(f"{reading}; mount at open /scratch; while test -e {PROJECTS}/hello; do sleep 0.1; done; cat /scratch/hello;"
+              f"mount add sealed {HOST}:/sealed --at {PROJECTS} >/dev/null; {reading}").split() == ["hello", "hello", "sealed"]
+    sh("mount remove sealed; mount at open none")
+    assert not {"nfs", "scratch"} & set(sh("ls /").split())

@@ -8,6 +8,7 @@
 #include <mounts/record.h>
 #include <shoal/net_mounts.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
@@ -41,6 +42,14 @@ static bool find_mount(dev_t device, struct mount_record *record_out)
     return false;
 }
 
+static bool is_at_site_path(const char *path)
+{
+    char *real = realpath(path, NULL);
+    const bool is_there = real && shoal_net_is_site_path(real);
+    free(real);
+    return is_there;
+}
+
 static int print_file_system(const char *path, const struct df_options *options)
 {
     struct stat file;
@@ -59,7 +68,7 @@ static int print_file_system(const char *path, const struct df_options *options)
     struct mount_record record;
     if (find_mount(file.st_dev, &record)) {
         name = mount_record_source(&record, source);
-        mount_point = mount_record_path(&record, top);
+        mount_point = is_at_site_path(path) ? record.site_path : mount_record_path(&record, top);
     } else if (data) {
         name = "cluster";
         mount_point = "/data";
@@ -93,9 +102,11 @@ static int print_mounts(const struct df_options *options)
     for (uint32_t position = 0; mount_table_next(&table, &position, &record);) {
         fflush(stdout);
         const bool is_up = mount_probe(record.name, reason) == NET_MOUNT_UP;
+        const char *top =
+            shoal_net_is_site_path(record.site_path) ? record.site_path : mount_record_path(&record, path);
         if (!is_up)
-            warnx("%s: %s", mount_record_path(&record, path), reason);
-        status |= is_up ? print_file_system(mount_record_path(&record, path), options) : 1;
+            warnx("%s: %s", top, reason);
+        status |= is_up ? print_file_system(top, options) : 1;
     }
     return status;
 }

@@ -21,7 +21,8 @@
 #define STACK_BYTES ((size_t)64 * 1024)
 
 static const char usage[] = "usage: mount [list] [--json]\n"
-                            "       mount add NAME HOST:/EXPORT [--read-only] [--no-check]\n"
+                            "       mount add NAME HOST:/EXPORT [--at PATH] [--read-only] [--no-check]\n"
+                            "       mount at NAME PATH|none\n"
                             "       mount remove NAME\n";
 
 /* ---- the stored table ---- */
@@ -60,6 +61,27 @@ static bool write_table(const struct mount_table *table, uint64_t revision)
     return !err;
 }
 
+static void refuse_overlap(const struct mount_table *table, const struct mount_record *record)
+{
+    struct mount_record other;
+    if (mount_table_find_overlap(table, record, &other))
+        errx(1, "the mount '%s' is at %s, and one mount cannot lie at or in another", other.name, other.site_path);
+}
+
+static _Noreturn void fail_for_space(void)
+{
+    errx(1, "a cluster has at most %u mounts, with %u bytes of records in all", NET_MOUNTS_MAX, MOUNT_TABLE_BYTES);
+}
+
+static void set_site_path(struct mount_record *record, const char *path)
+{
+    const char *fault = mount_record_set_site_path(record, path);
+    if (fault)
+        errx(2, "cannot mount at '%s': %s", path, fault);
+    if (shoal_level_is_below(LEVEL_SITE_PATHS))
+        errx(1, "a site path needs format level %u; see `upgrade status`", LEVEL_SITE_PATHS);
+}
+
 static void store_record(struct mount_record *record)
 {
     struct mount_table table;
@@ -71,8 +93,8 @@ static void store_record(struct mount_record *record)
         if (err == E_EXISTS)
             errx(1, NET_DIRECTORY "/%s exists; remove it first to change it", record->name);
         if (err)
-            errx(1, "a cluster has at most %u mounts, with %u bytes of records in all", NET_MOUNTS_MAX,
-                 MOUNT_TABLE_BYTES);
+            fail_for_space();
+        refuse_overlap(&table, record);
     } while (!write_table(&table, revision));
     (void)read_table(&table); /* this waits for the node's own copy */
 }
@@ -152,6 +174,7 @@ static void print_json(const struct probe *probes, uint32_t count)
         json_object(&j, NULL);
         json_string(&j, "name", p->record.name);
         json_string(&j, "path", mount_record_path(&p->record, path));
+        json_string(&j, "site_path", p->record.site_path[0] ? p->record.site_path : NULL);
         json_string(&j, "host", p->record.host);
         json_string(&j, "export", p->record.export);
         json_bool(&j, "read_only", p->record.flags & NET_MOUNT_READ_ONLY);
@@ -177,6 +200,9 @@ static void print_rows(const struct probe *probes, uint32_t count)
                mount_record_source(&p->record, source), p->record.flags & NET_MOUNT_READ_ONLY ? "ro" : "rw",
                state_word(p->state), has_reason ? ": " : "", has_reason ? p->reason : "");
     }
+    for (const struct probe *p = probes; p < probes + count; p++)
+        if (p->record.site_path[0])
+            printf(NET_DIRECTORY "/%s is also at %s.\n", p->record.name, p->record.site_path);
 }
 
 static int list_command(bool json)
@@ -200,7 +226,9 @@ static int list_command(bool json)
 static int add_command(char **words, int argc, char **argv)
 {
     bool is_read_only = false, is_unchecked = false;
-    const struct cli_option mount_add_options[] = {CLI_FLAG("read-only", 0, &is_read_only),
+    const char *site_path = NULL;
+    const struct cli_option mount_add_options[] = {CLI_TEXT("at", 0, &site_path),
+                                                   CLI_FLAG("read-only", 0, &is_read_only),
                                                    CLI_FLAG("no-check", 0, &is_unchecked), CLI_END};
     struct cli_parser p = {.min = 2, .max = 2};
     struct probe probe = {.state = NET_MOUNT_UP};
@@ -212,6 +240,8 @@ static int add_command(char **words, int argc, char **argv)
     if (shoal_level_is_below(LEVEL_MOUNTS))
         errx(1, "NFS mounts need format level %u; see `upgrade status`", LEVEL_MOUNTS);
     probe.record.flags = is_read_only ? NET_MOUNT_READ_ONLY : 0;
+    if (site_path)
+        set_site_path(&probe.record, site_path);
     store_record(&probe.record);
     if (!is_unchecked)
         (void)probe_server(&probe);
@@ -220,7 +250,32 @@ static int add_command(char **words, int argc, char **argv)
         errx(1, "cannot mount %s: %s", source, probe.reason);
     }
     control_event_report_command(0, argc, argv);
-    printf("Every node has %s at " NET_DIRECTORY "/%s.\n", source, name);
+    printf("Every node has %s at " NET_DIRECTORY "/%s%s%s.\n", source, name, site_path ? " and " : "",
+           probe.record.site_path);
+    return 0;
+}
+
+static int at_command(char **words, int argc, char **argv)
+{
+    struct cli_parser p = {.min = 2, .max = 2};
+    struct mount_table table;
+    struct mount_record record;
+    uint64_t revision;
+    if (!cli_parse(&p, NULL, words))
+        return cli_usage(&p, usage);
+    do {
+        revision = read_table(&table);
+        if (!mount_table_find(&table, p.operands[0], &record))
+            errx(1, "there is no mount named '%s'; see `mount list`", p.operands[0]);
+        record.site_path[0] = 0;
+        if (strcmp(p.operands[1], "none") != 0)
+            set_site_path(&record, p.operands[1]);
+        refuse_overlap(&table, &record);
+        if (mount_table_update(&table, &record))
+            fail_for_space();
+    } while (!write_table(&table, revision));
+    (void)read_table(&table); /* this waits for the node's own copy */
+    control_event_report_command(0, argc, argv);
     return 0;
 }
 
@@ -245,6 +300,8 @@ int mount_command(int argc, char **argv)
         return fputs(usage, stdout) == EOF;
     if (strcmp(verb, "add") == 0)
         return add_command(argv + 2, argc, argv);
+    if (strcmp(verb, "at") == 0)
+        return at_command(argv + 2, argc, argv);
     if (strcmp(verb, "remove") == 0)
         return remove_command(argv + 2, argc, argv);
     if (cli_parse(&p, mount_options, argv + 1 + (strcmp(verb, "list") == 0)))

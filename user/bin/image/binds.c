@@ -7,6 +7,7 @@
 #include <fcntl.h>
 #include <idl/images.h>
 #include <os/log.h>
+#include <shoal/net_mounts.h>
 #include <shoal/volumes.h>
 #include <sys/stat.h>
 
@@ -28,7 +29,9 @@ static const char *key_of(const struct sched_volume *v)
 const char *binds_add(struct binds *b, const char *text)
 {
     struct sched_volume v;
+    char buffer[sizeof v];
     uint32_t at = 0;
+    text = shoal_net_path_of(text, buffer, sizeof buffer);
     const char *why = b->count < SCHED_VOLUMES_MAX ? sched_volume_read(text, &v) : "there are too many volumes";
     if (why)
         return why;
@@ -101,14 +104,15 @@ static bool prepare(struct sched_volume *v, const char *user)
             refuse(v, v->source, strerror(error));
         volume_give(v->source, user);
     }
-    char *real = realpath(v->source, NULL);
-    if (!real || stat(real, &status) != 0)
+    char buffer[sizeof v->source], *resolved = realpath(v->source, NULL);
+    if (!resolved || stat(resolved, &status) != 0)
         refuse(v, v->source, strerror(errno));
+    const char *real = shoal_net_path_of(resolved, buffer, sizeof buffer);
     if (!sched_path_is_shared(real) || strpbrk(real, ":\n") || strlen(real) >= sizeof v->source)
         refuse(v, v->source,
                "a link leads out of " MOUNT_DATA " and " NET_DIRECTORY ", or to a path that --volume does not take");
     strcpy(v->source, real);
-    free(real);
+    free(resolved);
     return !S_ISDIR(status.st_mode);
 }
 

@@ -7,6 +7,7 @@
 #include <os/account_site.h>
 #include <os/startup.h>
 #include <pwd.h>
+#include <shoal/net_mounts.h>
 #include <sys/stat.h>
 
 #define GROUP_FILE  "/etc/group"
@@ -109,19 +110,31 @@ static bool drop_line(const char *path, const char *mark, const char *present)
     return is_dropped;
 }
 
-/* The image may have a user of its own with this id, but not with a home in these places. */
+/* The image may have a user of its own with this id, but not with a home in /data/home or in a mount. */
+static bool has_accounts_home(const char *mark)
+{
+    struct text text = {0};
+    char *home = read_file(PASSWD_FILE, &text) && text.bytes ? strstr(text.at, mark) : NULL;
+    bool is_accounts = false;
+    if (home) {
+        home += strlen(mark);
+        home[strcspn(home, ":\n")] = 0;
+        is_accounts =
+            sched_path_is_under(home, ACCOUNT_HOMES) || sched_path_is_in_mount(home) || shoal_net_is_site_path(home);
+    }
+    free(text.at);
+    return is_accounts;
+}
+
 void drop_outdated_lines(uint32_t id)
 {
-    static const char *const homes[] = {ACCOUNT_HOMES "/", "/net/"};
     char mark[64], present[sizeof mark + ACCOUNT_NAME_MAX + ACCOUNT_HOME_BYTES];
     const struct passwd *account = user_is_account(id) ? getpwuid(id) : NULL;
-    bool is_outdated = false;
-    for (size_t i = 0; account && !is_outdated && i < sizeof homes / sizeof *homes; i++) {
-        snprintf(mark, sizeof mark, ":x:%u:%u::%s", id, id, homes[i]);
-        snprintf(present, sizeof present, "%s:x:%u:%u::%s:", account->pw_name, id, id, account->pw_dir);
-        is_outdated = drop_line(PASSWD_FILE, mark, present);
-    }
-    if (!is_outdated)
+    snprintf(mark, sizeof mark, ":x:%u:%u::", id, id);
+    if (!account || !has_accounts_home(mark))
+        return;
+    snprintf(present, sizeof present, "%s%s%s:", account->pw_name, mark, account->pw_dir);
+    if (!drop_line(PASSWD_FILE, mark, present))
         return;
     snprintf(mark, sizeof mark, ":x:%u:\n", id);
     snprintf(present, sizeof present, "%s:", account->pw_name);

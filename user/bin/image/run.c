@@ -13,6 +13,7 @@
 #include <os/startup.h>
 #include <os/syscall.h>
 #include <shoal/fd.h>
+#include <shoal/net_mounts.h>
 #include <shoal/volumes.h>
 #include <sys/file.h>
 #include <sys/stat.h>
@@ -266,8 +267,8 @@ static void apply_directory(const struct options *o, const char *callers, bool h
     if (!wanted && !o->is_login)
         wanted = next_item(IMAGE_DIRECTORY, NULL);
     bool has_same_name = !callers[1] || (sched_path_is_under(callers, MOUNT_DATA) && !has_volume) ||
-                         sched_path_is_in_mount(callers) || sched_path_is_under(callers, MOUNT_JOBS) ||
-                         sched_path_is_under(callers, MOUNT_OUTSIDE);
+                         sched_path_is_in_mount(callers) || shoal_net_is_site_path(callers) ||
+                         sched_path_is_under(callers, MOUNT_JOBS) || sched_path_is_under(callers, MOUNT_OUTSIDE);
     snprintf(path, sizeof path, "%s%s", has_same_name ? "" : MOUNT_OUTSIDE, callers);
     if (wanted && !o->directory && access(wanted, F_OK) != 0)
         (void)make_directories(wanted);

@@ -8,6 +8,7 @@
 #include <os/service.h>
 #include <os/startup.h>
 #include <pwd.h>
+#include <shoal/net_mounts.h>
 #include <shoal/process_state.h>
 #include <shoal/runtime.h>
 #include <sys/stat.h>
@@ -221,11 +222,16 @@ void set_default_home(bool has_volume)
 {
     SCOPED_RECORD root = {0};
     const char *callers = getenv("HOME");
-    if (callers && sched_path_is_in_mount(callers))
+    if (callers && (sched_path_is_in_mount(callers) || shoal_net_is_site_path(callers)))
         return;
+    char outside[LINE_BYTES], in_mount[LINE_BYTES];
+    snprintf(outside, sizeof outside, MOUNT_OUTSIDE "%s", callers ? callers : "");
+    if (shoal_net_path_of(outside, in_mount, sizeof in_mount) == in_mount) { /* this root lacks the site path */
+        if (setenv("HOME", in_mount, 1) != 0)
+            err(STATUS_CANNOT_RUN, "HOME");
+        return;
+    }
     if (callers && strncmp(callers, MOUNT_DATA "/", sizeof MOUNT_DATA) == 0) {
-        char outside[LINE_BYTES];
-        snprintf(outside, sizeof outside, MOUNT_OUTSIDE "%s", callers);
         if (has_volume && setenv("HOME", outside, 1) != 0)
             err(STATUS_CANNOT_RUN, "HOME");
         return;

@@ -5,6 +5,7 @@
 #include <os/log.h>
 #include <os/service.h>
 #include <os/startup.h>
+#include <os/sync.h>
 #include <pthread.h>
 #include <string.h>
 #include <unistd.h>
@@ -15,10 +16,12 @@
 static const char *own_argument;
 static void (*on_removed)(void);
 
-/* E_NOT_FOUND only if the record is certainly gone. */
-static err_t read_own(struct mount_record *record_out)
+static struct os_mutex mutex; /* for these two */
+static struct mount_table table;
+static char site_path[NET_SITE_PATH_MAX + 1];
+
+static err_t find_own(struct mount_record *record_out)
 {
-    static struct mount_table table;
     char argument[MOUNT_ARGUMENT_BYTES];
     const err_t err = cluster_get_local(os_startup_handle(STARTUP_CLUSTER), DEADLINE_NEVER, MOUNTS_KEY, NULL,
                                         table.text, sizeof table.text, &table.bytes);
@@ -28,6 +31,35 @@ static err_t read_own(struct mount_record *record_out)
         if (strcmp(mount_record_argument(record_out, argument), own_argument) == 0)
             return E_OK;
     return E_NOT_FOUND;
+}
+
+/* E_NOT_FOUND only if the record is certainly gone. */
+static err_t read_own(struct mount_record *record_out)
+{
+    os_mutex_lock(&mutex);
+    const err_t err = find_own(record_out);
+    if (!err || err == E_NOT_FOUND)
+        strcpy(site_path, err ? "" : record_out->site_path);
+    os_mutex_unlock(&mutex);
+    return err;
+}
+
+char *mount_client_site_path(char path_out[NET_SITE_PATH_MAX + 1])
+{
+    os_mutex_lock(&mutex);
+    strcpy(path_out, site_path);
+    os_mutex_unlock(&mutex);
+    return path_out;
+}
+
+const char *mount_client_below_site_path(const char *absolute)
+{
+    char path[NET_SITE_PATH_MAX + 1];
+    struct mount_record record;
+    const char *rest = mount_path_below(absolute, mount_client_site_path(path));
+    if (rest || read_own(&record))
+        return rest;
+    return mount_path_below(absolute, mount_client_site_path(path));
 }
 
 static void *announce_removal(void *unused)

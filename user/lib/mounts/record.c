@@ -86,10 +86,12 @@ const char *mount_record_begin(struct mount_record *record, const char *name, co
                                                                                     : "the export's path is too long";
 }
 
-static bool is_under(const char *path, const char *directory)
+const char *mount_path_below(const char *path, const char *directory)
 {
     const size_t bytes = strlen(directory);
-    return bytes && strncmp(path, directory, bytes) == 0 && (!path[bytes] || path[bytes] == '/');
+    if (!bytes || strncmp(path, directory, bytes) != 0 || (path[bytes] && path[bytes] != '/'))
+        return NULL;
+    return path + bytes;
 }
 
 /* Shoal has these on a node or in an image, or every image needs its own. A stored record is not checked against them,
@@ -100,7 +102,7 @@ static bool is_reserved(const char *path)
                                        "/lib64", "/net",  "/proc", "/sbin", "/share",   "/shoal",
                                        "/svc",   "/sym",  "/sys",  "/tmp",  "/usr"};
     for (size_t i = 0; i < sizeof tops / sizeof *tops; i++)
-        if (is_under(path, tops[i]))
+        if (mount_path_below(path, tops[i]))
             return true;
     return false;
 }
@@ -227,8 +229,8 @@ bool mount_table_find_overlap(const struct mount_table *table, const struct moun
                               struct mount_record *other_out)
 {
     for (uint32_t position = 0; mount_table_next(table, &position, other_out);)
-        if (strcmp(other_out->name, record->name) != 0 &&
-            (is_under(record->site_path, other_out->site_path) || is_under(other_out->site_path, record->site_path)))
+        if (strcmp(other_out->name, record->name) != 0 && (mount_path_below(record->site_path, other_out->site_path) ||
+                                                           mount_path_below(other_out->site_path, record->site_path)))
             return true;
     return false;
 }

@@ -1,4 +1,4 @@
-/* The fixed mounts, those of NFS, and then the volumes. Volume 0 takes the place of /data. */
+/* The fixed mounts, those of NFS with their site paths, and then the volumes. Volume 0 takes the place of /data. */
 #include "mounts.h"
 
 #include <abi/file.h>
@@ -22,7 +22,7 @@ static const struct mount {
               {"sysfs", "/sys", "sysfs", "ro", 1, FILE_DEVICE_PROC},
               {"cgroup2", "/sys/fs/cgroup", "cgroup2", "ro", 5, FILE_DEVICE_PROC}};
 
-#define FIRST_NET_ID 300 /* above those of volumes */
+#define FIRST_NET_ID 300 /* above those of volumes. Those of site paths follow */
 
 static int fixed_mount_id(uint32_t device)
 {
@@ -118,8 +118,12 @@ static void write_lines(FILE *to, line_writer *write_line)
     for (int id = 1; id <= (int)COUNT_OF(mounts); id++)
         if (id != data_id || !shoal_volume_at(0, &v))
             write_line(to, id, &mounts[id - 1], "");
-    for (uint32_t position = 0; next_net_mount(net, &position, &m);)
+    for (uint32_t position = 0; next_net_mount(net, &position, &m);) {
         write_line(to, proc_mount_id(m.device), &m, "");
+        m.path = net->record.site_path;
+        if (m.path[0])
+            write_line(to, proc_mount_id(m.device) + (int)NET_MOUNTS_MAX, &m, "");
+    }
     for (uint32_t number = 0; shoal_volume_at(number, &v); number++)
         write_volume(to, write_line, net, number ? (int)(COUNT_OF(mounts) + number) : data_id, v);
     free(net);

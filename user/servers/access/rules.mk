@@ -29,8 +29,8 @@ include $(ACCESS)/http/protocol/parsers.mk
 # The mail sender is linked into this executable too, since it needs OpenSSL and the stored credentials.
 MAIL_SENDER := user/servers/mail
 ACCESS_SOURCES := $(wildcard $(ACCESS)/*.c $(ACCESS)/*/*.c $(ACCESS)/http/*/*.c $(MAIL_SENDER)/*.c)
-$(eval $(call C_PROGRAM,bin/access,$(ACCESS_SOURCES),-D_GNU_SOURCE -I$(ACCESS) -I$(MAIL_SENDER)/include $(ACCESS_INCLUDE) \
-  $(CONTROL_INCLUDE),$(ARCHIVES)/access/libraries.a $(ARCHIVES)/openssl/openssl.a $(PARSERS_ARCHIVE) $(CONTROL_LIBS)))
+$(eval $(call C_PROGRAM,bin/access,$(ACCESS_SOURCES) $(MOUNTS_SOURCES),-D_GNU_SOURCE -I$(ACCESS) -I$(MAIL_SENDER)/include $(ACCESS_INCLUDE) \
+  $(CONTROL_INCLUDE) $(MOUNTS_INCLUDE),$(ARCHIVES)/access/libraries.a $(ARCHIVES)/openssl/openssl.a $(PARSERS_ARCHIVE) $(CONTROL_LIBS)))
 $(ACCESS_SOURCES:%.c=$(USER)/programs/bin/access.dir/%.o): | $(ACCESS_NEEDS)
 
 $(call manifests,$(ACCESS))

@@ -295,6 +295,8 @@ err_t directory_walk(struct request *r, struct vfs_path *path, uint64_t top, str
     stop_out->head = worker_of(r)->scratch;
     struct vfs_place p;
     const err_t err = vfs_advance(&v, path, top, stop_out);
+    if (!err)
+        layer_name_mount(layer_of(r), stop_out);
     if (err || !layer_of(r)->environment || vfs_find(&v, path, &p) || p.node.kind == FILE_DIRECTORY)
         return err;
     return shared_copy(layer_of(r), entry_of(&p.node), false);

@@ -260,6 +260,8 @@ struct sched_draft {
     bool drops_volumes; /* an update keeps none of the job's */
     const char *script; /* not NULL: the program's content. The first SCHED_ARG only names it */
     size_t script_bytes;
+    /* May be NULL. Returns the volume as it is to be stored, which is `text` or `buffer`. */
+    const char *(*rename_volume)(const char *text, char *buffer, size_t capacity);
     struct sched_heap heap;
     struct sched_block *blocks; /* the first has the items once they have outgrown `items` */
     char items[SCHED_ITEMS_MAX];

@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <sched/container.h>
+#include <shoal/net_mounts.h>
 #include <sys/resource.h>
 #include <unistd.h>
 
@@ -96,8 +97,8 @@ static const char *path_in(const char *value)
 static bool names_local_socket(const char *value)
 {
     struct stat status;
-    return value[0] == '/' && !sched_path_is_shared(value) && lstat(path_in(value), &status) == 0 &&
-           S_ISSOCK(status.st_mode);
+    return value[0] == '/' && !sched_path_is_shared(value) && !shoal_net_is_site_path(value) &&
+           lstat(path_in(value), &status) == 0 && S_ISSOCK(status.st_mode);
 }
 
 void inherited_store_sockets(bool (*is_kept)(const char *name))

@@ -9,6 +9,7 @@
 #include <jobs/store.h>
 #include <sched/container.h>
 #include <shoal/mounts.h>
+#include <shoal/net_mounts.h>
 #include <unistd.h>
 
 #include "../steps/steps.h"
@@ -72,12 +73,13 @@ static bool has_command(const struct run_flags *flags, char **words)
     return words[0] || (image && strcmp(image, IMAGE_NONE) != 0);
 }
 
-/* Of an image's directories, only those in /data and /net have the same name outside. */
+/* Of an image's directories, only those in /data and the mounts have the same name outside. */
 static bool leave_image(void)
 {
     char directory[STORE_PATH_MAX];
     shoal_directory_name(directory);
-    return (sched_path_is_shared(directory) || chdir("/tmp") == 0) && setenv("PATH", "/bin", 1) == 0;
+    const bool is_shared = sched_path_is_shared(directory) || shoal_net_is_site_path(directory);
+    return (is_shared || chdir("/tmp") == 0) && setenv("PATH", "/bin", 1) == 0;
 }
 
 /* As for a job, the program's own path starts at the caller's directory. */

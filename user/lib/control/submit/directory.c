@@ -9,7 +9,7 @@ static const char *given_in(const struct sched_spec *spec)
     return spec ? sched_item_next(spec, SCHED_GIVEN_DIRECTORY, NULL) : NULL;
 }
 
-/* Only /data and /net are the same on every node, and a job that it waits for may still create the directory. */
+/* Only /data and the mounts are the same on every node, and a job that it waits for may still create the directory. */
 static bool check(struct control_submission *s, const struct sched_spec *source, const char *path)
 {
     struct stat status;

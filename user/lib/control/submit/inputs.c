@@ -12,6 +12,7 @@
 #include <os/startup.h>
 #include <sched/container.h>
 #include <shoal/mounts.h>
+#include <shoal/net_mounts.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -57,7 +58,7 @@ static bool is_in_volume(const struct control_submission *s, const char *word)
 
 bool path_is_shared(const char *path)
 {
-    return sched_path_is_under(path, STORE_MOUNT) || sched_path_is_in_mount(path);
+    return sched_path_is_under(path, STORE_MOUNT) || sched_path_is_in_mount(path) || shoal_net_is_site_path(path);
 }
 
 /* For a job with inputs. */

@@ -9,12 +9,14 @@
 #include <control/queue.h>
 #include <errno.h>
 #include <os/startup.h>
+#include <shoal/net_mounts.h>
 #include <unistd.h>
 
 void control_draft_init(struct sched_draft *d)
 {
     sched_draft_init(d);
     d->heap = (struct sched_heap){malloc, free};
+    d->rename_volume = shoal_net_path_of;
 }
 
 static err_t draft_result(struct control *c, const struct sched_draft *d)

@@ -4,6 +4,7 @@
  *     /proc, /sys                in a Linux program, its runtime
  *     /data                      the fs service of the node that the process runs on; see below for an image
  *     /net/NAME                  that node's client of the NFS mount, if there is such a mount (net.c)
+ *     a site path                the same, once a server has said that the path is one (site_paths.c)
  *     /dev/shm                   that node's name space, because Memory cannot cross nodes
  *   in an image (STARTUP_ROOT):
  *     a volume's target          its source in /data or /net (volumes.c), but for the stores of jobs and images
@@ -78,6 +79,17 @@ static bool find_in_net(const char *path, struct start *s)
     return mount != UNKNOWN_MOUNT;
 }
 
+static bool find_at_site(const char *path, struct start *s)
+{
+    char top[NET_MOUNT_PATH_BYTES];
+    if (!site_path_find(path, top))
+        return false;
+    if (find_in_net(top, s))
+        return true;
+    site_path_forget(path);
+    return false;
+}
+
 /* Returns whether the path could be in a volume. */
 static bool look_up(const char *absolute, struct start *s)
 {
@@ -89,7 +101,7 @@ static bool look_up(const char *absolute, struct start *s)
         s->mount = DATA;
         return in_image && !mount_is_in_store(path);
     }
-    if (find_in_net(path, s))
+    if (find_in_net(path, s) || find_at_site(path, s))
         return in_image && mount_is_shared(s->mount);
     if (mount_is_proc(path)) {
         s->mount = PROC;
@@ -175,12 +187,23 @@ static err_t move_into_image(handle_t directory, char path[PATH_MAX_BYTES])
     return mount_move_outside(path);
 }
 
+/* A site path is the same in an image. */
+static bool has_site_path(handle_t directory, const char *path)
+{
+    return !IS_UNDER(path, NET_DIRECTORY) && !mount_is_data(path) && mount_of(directory) >= NET_FIRST;
+}
+
 err_t mount_path_of(handle_t directory, char path[PATH_MAX_BYTES])
 {
     const bool is_foreign = shoal_root() && info_of(directory).serial != info_of(shoal_root()).serial;
-    if (is_foreign)
+    if (is_foreign && !has_site_path(directory, path))
         return move_into_image(directory, path);
     return E_OK;
+}
+
+bool name_is_site_path(const struct shown_name *name)
+{
+    return file_device_is_net(name->device) && !IS_UNDER(name->path, NET_DIRECTORY);
 }
 
 void shoal_name_as_seen(struct shown_name *name)
@@ -189,7 +212,7 @@ void shoal_name_as_seen(struct shown_name *name)
     if (shoal_root() && IS_UNDER(name->path, LAYERS_DIRECTORY) &&
         !images_name(shoal_root(), DEADLINE_NEVER, name->path, in_layer))
         strcpy(name->path, in_layer);
-    else if (shoal_root() && name->device != FILE_DEVICE_IMAGE)
+    else if (shoal_root() && name->device != FILE_DEVICE_IMAGE && !name_is_site_path(name))
         (void)move_into_image(HANDLE_NONE, name->path);
     if (chroot_is_set)
         (void)chroot_shorten(DEADLINE_NEVER, name->path);
@@ -267,6 +290,7 @@ void shoal_root_join(handle_t root)
     os_startup_set(STARTUP_ROOT, root);
     chroot_replace(HANDLE_NONE);
     volumes_forget();
+    site_paths_forget();
 }
 
 /* ---- requests ---- */
@@ -324,7 +348,7 @@ err_t mount_send(const struct start *s, path_request *request, void *context)
     return request(s->mount == LOCAL_NAMES ? mount_local_names() : libc_names(), s, context);
 }
 
-err_t mount_call(const char *absolute, path_request *request, void *context)
+static err_t find_and_send(const char *absolute, path_request *request, void *context)
 {
     struct start s = {0};
     err_t err = mount_find(absolute, &s);
@@ -332,6 +356,14 @@ err_t mount_call(const char *absolute, path_request *request, void *context)
         err = mount_send(&s, request, context);
     if (s.directory)
         os_handle_close(s.directory);
+    return err;
+}
+
+err_t mount_call(const char *absolute, path_request *request, void *context)
+{
+    const err_t err = find_and_send(absolute, request, context);
+    if (err == E_SYMLINK && site_path_learn(absolute))
+        return find_and_send(absolute, request, context);
     return err;
 }
 

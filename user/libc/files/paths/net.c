@@ -187,19 +187,52 @@ err_t net_root(uint32_t device, char path_out[NET_MOUNT_PATH_BYTES], struct star
     return E_OK;
 }
 
+bool net_site_path(const char *top, char path_out[NET_SITE_PATH_MAX + 1])
+{
+    char name[NET_MOUNT_NAME_MAX + 1];
+    err_t err;
+    if (is_refused)
+        return false;
+    name_in(top, name);
+    do
+        err = net_mounts_site_path(mount_local_names(), DEADLINE_NEVER, name, path_out);
+    while (err == E_INTERRUPTED);
+    return !err && path_out[0];
+}
+
+bool net_is_top(const struct start *s)
+{
+    char top[NET_MOUNT_PATH_BYTES], site_path[NET_SITE_PATH_MAX + 1];
+    size_t bytes;
+    if (s->mount < NET_FIRST || s->directory)
+        return false;
+    if (IS_UNDER(s->path, NET_DIRECTORY))
+        bytes = sizeof NET_DIRECTORY + strcspn(s->path + sizeof NET_DIRECTORY, "/");
+    else if (site_path_find(s->path, top) && net_site_path(top, site_path))
+        bytes = strnlen(s->path, strlen(site_path));
+    else
+        return false;
+    return !s->path[bytes + strspn(s->path + bytes, "/")];
+}
+
 err_t net_send(const struct start *s, path_request *request, void *context)
 {
-    char name[NET_MOUNT_NAME_MAX + 1] = "";
+    char name[NET_MOUNT_NAME_MAX + 1] = "", top[NET_MOUNT_PATH_BYTES];
     if (is_refused)
         return E_UNREACHABLE;
+    const bool is_at_site = !s->directory && !IS_UNDER(s->path, NET_DIRECTORY);
+    if (is_at_site && !site_path_find(s->path, top))
+        return E_SYMLINK;
     if (!s->directory)
-        name_in(s->path, name);
+        name_in(is_at_site ? top : s->path, name);
     for (uint32_t ends = 0; ends < ENDS_MAX; ends++) {
         uint32_t number = s->directory ? s->mount - NET_FIRST : known_number(name);
         const bool is_known = number < NET_MOUNTS_MAX && endpoint_of(number);
         err_t err = E_OK;
         if (!is_known)
             err = await_client(name, os_deadline_ms(START_MS), &number);
+        if (err == E_NO_ENTRY && is_at_site) /* another mount may have the site path now */
+            return E_SYMLINK;
         if (err)
             return s->directory ? E_GONE : err;
         const handle_t server = endpoint_of(number);

@@ -94,6 +94,6 @@ void shoal_name_in_root(handle_t root, struct shown_name *name)
     char in_layer[IMAGES_NAME_PATH_MAX + 1];
     if (IS_UNDER(name->path, LAYERS_DIRECTORY) && !images_name(root, DEADLINE_NEVER, name->path, in_layer))
         strcpy(name->path, in_layer);
-    else if (name->device != FILE_DEVICE_IMAGE && lies_outside(root, name->path))
+    else if (name->device != FILE_DEVICE_IMAGE && !name_is_site_path(name) && lies_outside(root, name->path))
         (void)mount_move_outside(name->path);
 }

@@ -24,6 +24,7 @@
 #include <shoal/mounts.h>
 #include <string.h>
 
+#include "net.h"
 #include "request_ids.h"
 
 enum { SERVERS_LINKS = 8, HOPS_MAX = LONG_PATH_BYTES };
@@ -277,6 +278,14 @@ static err_t send_advance(const struct route *r, bool is_long, struct advance *a
     return err;
 }
 
+/* A site path of any other root is followed like a link to /net. */
+static bool is_in_own_root(const struct start *s)
+{
+    if (shoal_root())
+        return s->mount == ROOT && !chroot_is_set;
+    return s->mount != OTHER_ROOT && !chroot_is_set;
+}
+
 /* May return ROUTE_AT_MOUNT, which is also the way on from a directory that its server does not know. */
 __attribute__((noinline)) static err_t ask_server(struct route *r)
 {
@@ -286,6 +295,8 @@ __attribute__((noinline)) static err_t ask_server(struct route *r)
     err_t err = send_advance(r, length >= PATH_MAX_BYTES, &a);
     if (err == E_SYMLINK && enter_other_root(r))
         return E_OK;
+    if (err == E_SYMLINK && r->start.mount >= NET_FIRST && !r->start.directory)
+        site_path_forget(r->start.path);
     if (err == E_SYMLINK || (err == E_GONE && r->start.directory && !r->hops))
         return ROUTE_AT_MOUNT;
     if (err)
@@ -298,6 +309,8 @@ __attribute__((noinline)) static err_t ask_server(struct route *r)
         return E_BAD_MESSAGE;
     if (a.stop == PATH_STOP_LINK)
         r->links++;
+    if (a.stop == PATH_STOP_SITE && is_in_own_root(&r->start))
+        (void)site_path_enter(a.head);
     r->is_at_end = a.stop == PATH_STOP_END && length < PATH_MAX_BYTES;
     if (r->is_at_end && !a.reached && r->start.name)
         return E_OK;
@@ -506,6 +519,8 @@ static err_t call_pair(struct route r[2], path_request *request, void *context)
     TRY(advance_to_end(&r[0]));
     TRY(advance_to_end(&r[1]));
     r[0].start.follow = false;
+    if (request == path_send_rename && net_is_top(&r[0].start)) /* after E_CROSS_DEVICE, `mv` would empty the mount */
+        return E_BUSY;
     if (r[0].start.mount != r[1].start.mount)
         return E_CROSS_DEVICE;
     return send(r, 2, request, context);

@@ -98,6 +98,7 @@ void mount_forget_top(void);
 const char *mount_inherited_path(const char *absolute);
 /* Turns the path that its server gave for an open directory into this process's path. */
 err_t mount_path_of(handle_t directory, char path[PATH_MAX_BYTES]);
+bool name_is_site_path(const struct shown_name *name); /* it begins with the site path of an NFS mount */
 
 /* ---- chroot.c ---- */
 extern bool chroot_is_set;

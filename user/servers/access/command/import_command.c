@@ -12,6 +12,10 @@
 #define DEFAULT_MAX_REMOVALS 20u
 #define STATUS_SKIPPED       3
 
+#define HOMES_RULE                                                                                                     \
+    "--homes takes a directory in /net or in the site path of a mount, or " ACCOUNT_HOMES                              \
+    ", as in --homes /home=/net/home"
+
 static const char usage[] =
     "usage: access import --passwd FILE [OPTION...]     show how the site's lists would change the accounts\n"
     "  --passwd FILE          the output of `getent passwd`; - is standard input\n"
@@ -59,9 +63,17 @@ static bool read_homes(struct cli_parser *p, const struct cli_option *option, co
         *equals = 0;
     im->site_homes = equals ? without_final_slashes(from) : NULL;
     im->homes = without_final_slashes(to);
-    if (!are_absolute || (strncmp(to, "/net/", strlen("/net/")) != 0 && strcmp(to, ACCOUNT_HOMES) != 0))
-        return cli_fail(p, "--homes takes a directory in /net, or " ACCOUNT_HOMES ", as in --homes /home=/net/home");
-    return true;
+    return are_absolute || cli_fail(p, HOMES_RULE);
+}
+
+static void check_homes(struct import *im)
+{
+    bool is_shared =
+        !im->homes || strncmp(im->homes, "/net/", strlen("/net/")) == 0 || strcmp(im->homes, ACCOUNT_HOMES) == 0;
+    if (!is_shared)
+        require(site_path_has_homes(im, &is_shared));
+    if (!is_shared)
+        errx(2, HOMES_RULE);
 }
 
 static void make_plan(struct import *im, const struct arguments *a)
@@ -74,6 +86,7 @@ static void make_plan(struct import *im, const struct arguments *a)
     list_read_accounts(im, &passwd);
     if (!im->accounts.count)
         errx(1, "%s has no account; nothing was changed", passwd.path);
+    require(plan_site_path(im));
     plan_accounts(im);
     if (a->group) {
         list_read_groups(im, &group);
@@ -144,6 +157,7 @@ int import_main(int argc, char **argv)
     require(enrolment_begin(&control));
     if (a.applies)
         require(enrolment_require_level(&control, LEVEL_SITE_IDS, "an import"));
+    check_homes(&im);
     make_plan(&im, &a);
     limit_removals(&im, a.max_removals);
     plan_print(&im, stdout);

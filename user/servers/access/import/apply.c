@@ -62,6 +62,8 @@ static err_t store_group(struct control *c, struct entry *group)
         group->id = group->owner->id;
     else if (group->id == NO_ID)
         err = group_create_bare(c, group->name, &group->id);
+    if (!err && group->former_owner)
+        err = site_group_store(c, group->former_owner->id, NULL);
     if (err)
         return err;
     return site_group_store(c, group->id, &(struct site_group){group->site_id, true});
@@ -98,6 +100,8 @@ static err_t carry_out(struct import *im, enum step_kind kind, const struct step
         return delete_key(c, imported_key_name(s, key));
     case STEP_LEAVE:
         return group_remove(c, s->text, member);
+    case STEP_SITE_PATH:
+        return site_path_store(im);
     case STEP_ACCOUNT:
         return store_account(im, s->account);
     case STEP_GROUP:

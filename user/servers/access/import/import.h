@@ -48,7 +48,8 @@ enum entry_state {
 
 /* A line of `getent passwd` or `getent group`. */
 struct entry {
-    const char *name;
+    const char *listed_name;
+    const char *name; /* in Shoal. Only a group's can differ */
     uint32_t site_id, line;
     enum entry_state state;
     uint32_t id;          /* in Shoal; NO_ID until it is created */
@@ -61,13 +62,15 @@ struct entry {
 
     /* A group's: */
     char *members;
-    bool has_members;    /* among the accounts that are taken */
-    struct entry *owner; /* of a private group */
+    struct entry *member;       /* one of the accounts that are taken, or NULL */
+    bool is_shared;             /* it has several such members */
+    struct entry *owner;        /* of a private group */
+    struct entry *former_owner; /* whose private group has the gid so far */
 };
 
 struct list {
     const char *path;
-    struct entry *entries; /* by name, and then by line */
+    struct entry *entries; /* by listed name, and then by line */
     struct entry **by_id;  /* by site id, and then by line */
     size_t count;
     const char *defect; /* why it removes nothing; NULL: it is complete */
@@ -76,7 +79,7 @@ struct list {
 struct import;
 void list_read_accounts(struct import *im, struct text *text);
 void list_read_groups(struct import *im, struct text *text);
-/* The first line with that name or id, or NULL. */
+/* The first line with that listed name or id, or NULL. */
 struct entry *list_find(const struct list *list, const char *name);
 struct entry *list_find_id(const struct list *list, uint32_t site_id);
 
@@ -116,6 +119,7 @@ enum step_kind {
     STEP_CLOSE,
     STEP_REVOKE_KEY,
     STEP_LEAVE,
+    STEP_SITE_PATH,
     STEP_ACCOUNT,
     STEP_GROUP,
     STEP_JOIN,
@@ -163,6 +167,11 @@ void identify_group(struct import *im, struct entry *group);
 void plan_accounts(struct import *im);                     /* plan_accounts.c */
 void plan_groups(struct import *im);                       /* plan_groups.c */
 err_t plan_keys(struct import *im, const char *directory); /* plan_keys.c */
+
+/* site_path.c */
+err_t site_path_has_homes(struct import *im, bool *has_homes_out); /* whether `homes` lies in a mount's site path */
+err_t plan_site_path(struct import *im);
+err_t site_path_store(struct import *im);
 
 /* apply.c. A step that meets a conflict is reported, and the others go on. */
 err_t plan_apply(struct import *im);

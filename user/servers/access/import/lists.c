@@ -34,7 +34,7 @@ static bool parse_account(char *line, struct entry *entry)
     if (!split(line, fields, ACCOUNT_FIELDS) || !read_id(fields[ID], &entry->site_id) ||
         !read_id(fields[GID], &entry->gid))
         return false;
-    entry->name = fields[NAME];
+    entry->name = entry->listed_name = fields[NAME];
     entry->site_home = fields[HOME];
     entry->state = allows_login(fields[SHELL]) ? ENTRY_TAKEN : ENTRY_DISABLED;
     return true;
@@ -45,7 +45,7 @@ static bool parse_group(char *line, struct entry *entry)
     char *fields[GROUP_FIELDS];
     if (!split(line, fields, GROUP_FIELDS) || !read_id(fields[ID], &entry->site_id))
         return false;
-    entry->name = fields[NAME];
+    entry->name = entry->listed_name = fields[NAME];
     entry->members = fields[MEMBERS];
     return true;
 }
@@ -58,7 +58,7 @@ static int compare_numbers(uint32_t a, uint32_t b)
 static int compare_names(const void *first, const void *second)
 {
     const struct entry *a = first, *b = second;
-    const int order = strcmp(a->name, b->name);
+    const int order = strcmp(a->listed_name, b->listed_name);
     return order ? order : compare_numbers(a->line, b->line);
 }
 
@@ -145,12 +145,12 @@ struct entry *list_find(const struct list *list, const char *name)
     size_t low = 0;
     for (size_t high = list->count; low < high;) {
         const size_t middle = (low + high) / 2;
-        if (strcmp(list->entries[middle].name, name) < 0)
+        if (strcmp(list->entries[middle].listed_name, name) < 0)
             low = middle + 1;
         else
             high = middle;
     }
-    return low < list->count && strcmp(list->entries[low].name, name) == 0 ? &list->entries[low] : NULL;
+    return low < list->count && strcmp(list->entries[low].listed_name, name) == 0 ? &list->entries[low] : NULL;
 }
 
 struct entry *list_find_id(const struct list *list, uint32_t site_id)

@@ -50,7 +50,7 @@ static bool match(struct import *im, const struct side *side, struct entry *e)
     if (!check_name(im, side, e))
         return false;
     const uint32_t named = key_table_number(&side->own->ids, e->name);
-    const uint32_t holder = key_table_number_at(&side->own->holders, e->site_id);
+    const uint32_t holder = e->former_owner ? NO_ID : key_table_number_at(&side->own->holders, e->site_id);
     const uint32_t stored_site_id = key_table_number_at(&side->own->records, named);
     const bool is_former_name = named != NO_ID && strcmp(name_of(im, named), e->name) != 0;
     const struct entry *first = list_find_id(side->list, e->site_id);

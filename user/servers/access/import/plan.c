@@ -64,7 +64,7 @@ static void print_account(const struct entry *account, FILE *out)
         fprintf(out, ACCOUNT_HOMES "/%s\n", account->name);
 }
 
-static void print_step(enum step_kind kind, const struct step *s, FILE *out)
+static void print_step(const struct import *im, enum step_kind kind, const struct step *s, FILE *out)
 {
     char key[SHOAL_KEY_MAX + 1], shown[DIGEST_TEXT_BYTES];
     switch (kind) {
@@ -82,6 +82,9 @@ static void print_step(enum step_kind kind, const struct step *s, FILE *out)
         break;
     case STEP_LEAVE:
         fprintf(out, "remove %s from group %s\n", s->account->name, s->text);
+        break;
+    case STEP_SITE_PATH:
+        fprintf(out, "mount %s also at %s\n", im->homes, im->site_homes);
         break;
     case STEP_ACCOUNT:
         print_account(s->account, out);
@@ -102,5 +105,5 @@ void plan_print(const struct import *im, FILE *out)
 {
     for (enum step_kind kind = 0; kind < STEP_KINDS; kind++)
         for (size_t i = 0; i < im->steps[kind].count; i++)
-            print_step(kind, &im->steps[kind].at[i], out);
+            print_step(im, kind, &im->steps[kind].at[i], out);
 }

@@ -3,10 +3,14 @@
  * 1. An account is a member of its primary group, although getent does not list it there.
  * 2. A group is created only if it gets a member. So the private group of an account that a cut list lacks does not
  *    take that account's name.
- * 3. An account's primary group with the account's name is its private group here too. */
+ * 3. An account's primary group with the account's name is its private group here too, if it has no other member.
+ * 4. Accounts and groups share their names. So any other group with an account's name gets GROUP_SUFFIX, and keeps it.
+ */
 #include "import.h"
 
 #include <stdlib.h>
+
+#define GROUP_SUFFIX ".group"
 
 struct membership {
     struct entry *account, *group;
@@ -23,7 +27,9 @@ static void add(struct memberships *all, struct entry *account, struct entry *gr
         return;
     all->at = grown(all->at, all->count, sizeof *all->at);
     all->at[all->count++] = (struct membership){account, group};
-    group->has_members = true;
+    if (group->member && group->member != account)
+        group->is_shared = true;
+    group->member = account;
 }
 
 static int compare_memberships(const void *first, const void *second)
@@ -52,44 +58,66 @@ static struct memberships collect(struct import *im)
     return all;
 }
 
-/* It stays an account's private group if only the account is renamed. */
-static void match_private(struct import *im, struct entry *group, struct entry *namesake, uint32_t holder)
+/* The account of the lists whose private group has the gid, or NULL. It stays so if only the account is renamed. */
+static struct entry *owner_of(struct import *im, const struct entry *group, uint32_t holder)
 {
-    const char *holders_name = key_table_text_at(&im->stored.accounts.names, holder);
-    struct site_user site = {0};
+    struct site_user site;
     const char *record = key_table_text_at(&im->stored.accounts.records, holder);
-    struct entry *owner = namesake;
-    if (holders_name)
-        owner = record && site_user_parse(record, &site) ? list_find_id(&im->accounts, site.uid) : NULL;
-    if (!owner || owner->state != ENTRY_TAKEN || owner->gid != group->site_id) {
-        skip(im, &im->groups, group, "its %s belongs to the account %s", holders_name ? "gid" : "name",
-             holders_name ? holders_name : group->name);
-    } else if (holder != NO_ID && holder != owner->id) {
-        skip(im, &im->groups, group, "its gid %u belongs to another group", group->site_id);
-    } else {
-        group->owner = owner;
-        group->id = owner->id;
-        if (holder == NO_ID)
-            plan_step(im, STEP_GROUP, (struct step){.group = group});
-    }
+    struct entry *owner = record && site_user_parse(record, &site) ? list_find_id(&im->accounts, site.uid) : NULL;
+    return owner && owner->state == ENTRY_TAKEN && owner->gid == group->site_id ? owner : NULL;
+}
+
+static void choose_name(struct import *im, struct entry *group, bool is_accounts, uint32_t holder)
+{
+    char *suffixed = must(malloc(strlen(group->name) + sizeof GROUP_SUFFIX));
+    strcat(strcpy(suffixed, group->name), GROUP_SUFFIX);
+    const char *stored = key_table_text_at(&im->stored.groups.names, holder);
+    const bool is_listed = list_find(&im->groups, suffixed) || list_find(&im->accounts, suffixed);
+    if (is_accounts && is_listed)
+        skip(im, &im->groups, group, "its name belongs to an account, and the lists have %.80s too", suffixed);
+    else if (is_accounts || (stored && strcmp(stored, suffixed) == 0 && !is_listed))
+        group->name = suffixed;
+}
+
+static void plan_shared_group(struct import *im, struct entry *group, bool has_accounts_name, uint32_t holder)
+{
+    struct site_group old;
+    choose_name(im, group, has_accounts_name, holder);
+    if (group->state == ENTRY_TAKEN)
+        identify_group(im, group);
+    const char *record = key_table_text_at(&im->stored.groups.records, group->id);
+    if (group->state == ENTRY_TAKEN && !(record && site_group_parse(record, &old) && old.is_imported))
+        plan_step(im, STEP_GROUP, (struct step){.group = group});
 }
 
 static void plan_group(struct import *im, struct entry *group)
 {
-    struct site_group old;
-    struct entry *namesake = list_find(&im->accounts, group->name);
+    struct entry *namesake = list_find(&im->accounts, group->name), *owner = NULL;
     const uint32_t holder = key_table_number_at(&im->stored.groups.holders, group->site_id);
-    if (!group->has_members && !id_is_group(holder)) {
+    if (!group->member && !id_is_group(holder)) {
         group->state = ENTRY_IGNORED;
         return;
     }
-    if (user_is_account(holder) || (namesake && namesake->state == ENTRY_TAKEN)) {
-        match_private(im, group, namesake, holder);
+    bool has_accounts_name = namesake && namesake->state == ENTRY_TAKEN;
+    if (user_is_account(holder)) {
+        owner = owner_of(im, group, holder);
+        if (!owner || owner->id != holder) {
+            skip(im, &im->groups, group, "its gid belongs to the account %s",
+                 key_table_text_at(&im->stored.accounts.names, holder));
+            return;
+        }
+        has_accounts_name |= key_table_text(&im->stored.accounts.ids, group->name) != NULL;
+    } else if (holder == NO_ID && has_accounts_name && namesake->gid == group->site_id) {
+        owner = namesake;
+    }
+    if (!owner || group->is_shared) {
+        group->former_owner = holder == NO_ID ? NULL : owner;
+        plan_shared_group(im, group, has_accounts_name, holder);
         return;
     }
-    identify_group(im, group);
-    const char *record = key_table_text_at(&im->stored.groups.records, group->id);
-    if (group->state == ENTRY_TAKEN && !(record && site_group_parse(record, &old) && old.is_imported))
+    group->owner = owner;
+    group->id = owner->id;
+    if (holder == NO_ID)
         plan_step(im, STEP_GROUP, (struct step){.group = group});
 }
 
@@ -117,14 +145,11 @@ static void plan_memberships(struct import *im, struct entry *account, const str
     group_list_parse(text, text ? strlen(text) : 0, &present);
     for (size_t i = 0; i < own->count; i++) {
         struct entry *group = own->at[i].group;
-        if (group->state != ENTRY_TAKEN || group->owner == account || (i && group == own->at[i - 1].group))
+        if (group->state != ENTRY_TAKEN || group->owner || (i && group == own->at[i - 1].group))
             continue;
-        if (group->owner && group->site_id != account->gid)
-            report(im, "%s:%u: skipped the member %s: %s is an account's private group, which has no other members",
-                   im->groups.path, group->line, account->name, group->name);
-        else if (group_list_has(&present, group->id))
+        if (group_list_has(&present, group->id))
             kept.ids[kept.count++] = group->id;
-        else if (!group->owner)
+        else
             plan_step(im, STEP_JOIN, (struct step){.account = account, .group = group});
     }
     for (uint32_t i = 0; i < present.count; i++)

@@ -21,15 +21,18 @@
 #include <os/startup.h>
 #include <os/syscall.h>
 #include <sched/container.h>
+#include <semaphore.h>
 #include <shoal/fd.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
+#include <time.h>
 #include <unistd.h>
 
-enum { LOGIN_LIMIT_S = 30, REFUSALS_MAX = 10, ACCOUNT_CHECK_S = 2, GOODBYE_MS = 2000 };
+enum { LOGIN_LIMIT_S = 30, REFUSALS_MAX = 10, ACCOUNT_CHECK_S = 2, GOODBYE_MS = 2000, RESCUE_WAIT_S = 5 };
 /* libssh leaves out those that it lacks: 0.11 has none of the post-quantum methods. */
 #define KEY_EXCHANGES                                                                                                  \
     "mlkem768x25519-sha256,sntrup761x25519-sha512,sntrup761x25519-sha512@openssh.com,"                                 \
@@ -42,6 +45,7 @@ static struct {
     char address[ADDRESS_TEXT_BYTES];
     struct identity who; /* set once a signature is verified */
     bool is_rescue, owes_banner;
+    char home[ACCOUNT_HOME_BYTES];
     char *home_notice; /* NULL: the session is in its home */
     unsigned refusals;
     handle_t notification;
@@ -122,14 +126,48 @@ static bool leave_for_read_only_directory(bool avoids_data)
     return (!avoids_data && chdir(ACCOUNT_HOMES) == 0) || chdir("/") == 0;
 }
 
+/* A request that the mount's client cannot answer from its cache. */
+static void *ask_homes_server(void *answered)
+{
+    (void)statvfs(client.home, &(struct statvfs){0});
+    sem_post(answered);
+    return NULL;
+}
+
+/* If it does not, the thread goes on waiting. */
+static bool does_homes_server_answer(void)
+{
+    static sem_t answered;
+    struct timespec until;
+    if (sem_init(&answered, 0, 0) || !connection_start_thread(ask_homes_server, &answered))
+        return false;
+    clock_gettime(CLOCK_REALTIME, &until);
+    until.tv_sec += RESCUE_WAIT_S;
+    while (sem_timedwait(&answered, &until))
+        if (errno != EINTR)
+            return false;
+    return true;
+}
+
+/* Programs read their start-up files from $HOME, so that must not lead to the server either. */
+static bool go_without_home(void)
+{
+    setenv("HOME", "/", 1);
+    return asprintf(&client.home_notice, "Could not chdir to home directory %s: its NFS server does not answer\n",
+                    client.home) >= 0 &&
+           leave_for_read_only_directory(true);
+}
+
 /* False: the login cannot go on. */
 static bool enter_home(const char *name)
 {
-    char home[ACCOUNT_HOME_BYTES];
-    os_account_home(client.who.cluster, client.who.account, name, home);
+    const char *home = client.home;
+    os_account_home(client.who.cluster, client.who.account, name, client.home);
     setenv("HOME", home, 1);
     setenv("USER", name, 1);
     setenv("LOGNAME", name, 1);
+    if (client.is_rescue && !sched_path_is_under(home, MOUNT_DATA) && !does_homes_server_answer())
+        return go_without_home();
     if (chdir(home) == 0 && stat(".", &(struct stat){0}) == 0) /* only a lookup checks the permission to search */
         return true;
     const int error = errno;

@@ -1,7 +1,7 @@
 /* A root from which `image build` makes an image.
  *
  * - Its files have nominal owners, as if root had written them. The name space still keeps them as the account's.
- * - It has the image's own users and groups, which packages may change.
+ * - It has the image's own users and groups, which packages may change. No site path of an NFS mount covers its /home.
  * - At the end, the image's own entries replace all that was furnished or mounted, and /tmp. */
 #include "server.h"
 
@@ -49,6 +49,7 @@ err_t serve_begin_build(struct request *r, const struct images_begin_build_in *i
     stored_directory(l, path);
     if (l->user != OWNER_ADMIN)
         TRY(scratch_nominal(os_startup_handle(STARTUP_NAMES), DEADLINE_NEVER, path));
+    layer_revert_site_paths(l);
     TRY(revert(l, "/etc/passwd"));
     TRY(revert(l, "/etc/group"));
     const size_t bytes = list_furnished(l, NULL);

@@ -195,6 +195,7 @@ err_t environment_enter(struct content *content, handle_t names, uint32_t user, 
         os_mutex_lock(&v->layers->mutex);
         layer_resume(v->layers, content, names);
         layer_refresh_resolver(v->layers);
+        (void)layer_update_site_paths(v->layers); /* the owner of a full environment must still get in */
         os_mutex_unlock(&v->layers->mutex);
     } else {
         err = add_layer(v, content, names);

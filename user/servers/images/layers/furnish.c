@@ -224,6 +224,8 @@ err_t layer_furnish(struct layer *l)
     if (!err && shoal_net_has_mounts())
         err = add_mount_point(l, l->root, NET_DIRECTORY);
     if (!err)
+        err = layer_update_site_paths(l);
+    if (!err)
         err = add_resolver_files(l);
     if (err)
         return err;

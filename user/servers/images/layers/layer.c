@@ -553,6 +553,7 @@ void layer_destroy(struct layer *l)
     if (l->content)
         content_close(l->content);
     free(l->entries.buckets);
+    layer_forget_site_paths(l);
     free(l->furnished);
     free(l->known);
     free(l->root);

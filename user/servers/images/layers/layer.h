@@ -69,6 +69,7 @@ struct layer {
     uint64_t space;          /* of its struct file_key; 0 before the first watch */
     struct entry *forgotten; /* by the last request, linked by `next` */
     char *furnished;         /* of a build: the paths of those files, each with its zero byte, and then an empty one */
+    struct site_path *site_paths;
     /* See environments.c. */
     struct environment *environment; /* or NULL */
     struct layer *earlier;
@@ -177,6 +178,19 @@ void stored_drop_xattrs(const struct layer *l, struct entry *e);
 err_t entry_attributes(const struct layer *l, const struct entry *e, struct file_attributes *attributes_out);
 err_t entry_change(const struct layer *l, struct entry *e, uint32_t which, const struct file_attributes *values);
 err_t entry_readlink(const struct layer *l, const struct entry *e, char target_out[LAYER_PATH_BYTES]);
+
+/* ---- site_paths.c ---- */
+
+/* Takes the present site paths of the NFS mounts, and adds the directories that they need. */
+err_t layer_update_site_paths(struct layer *l);
+void layer_forget_site_paths(struct layer *l);
+/* For a new layer. It also takes those directories away. */
+void layer_revert_site_paths(struct layer *l);
+/* Whether a name of the directory leads to a mount. `found` is NULL if the layer lacks the name. */
+bool layer_leads_to_mount(struct layer *l, const struct entry *directory, const struct entry *found);
+/* Changes a stop that lies before such a name into PATH_STOP_SITE. */
+struct vfs_stop;
+void layer_name_mount(struct layer *l, struct vfs_stop *stop);
 
 /* ---- furnish.c ---- */
 

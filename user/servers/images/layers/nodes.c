@@ -28,6 +28,8 @@ static err_t lookup(const struct vfs *v, const struct vfs_step *step, struct vfs
     name[step->bytes] = 0;
     known_note_lookup(v->tree, entry_of(step->directory), name);
     const err_t err = shared_child(v->tree, entry_of(step->directory), name, &e);
+    if ((!err || err == E_NO_ENTRY) && layer_leads_to_mount(v->tree, entry_of(step->directory), err ? NULL : e))
+        return E_SYMLINK;
     if (!err)
         *node_out = node_of(v->tree, e);
     return err;

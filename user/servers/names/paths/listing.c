@@ -78,6 +78,8 @@ static uint64_t bundle_inode(const char *directory, const char *name)
 static void list_bundle(const struct open_file *file, struct listing *l)
 {
     struct bundle_tree_entry entry;
+    if (!file->path[1])
+        site_paths_update();
     while (l->position < ROOT_MEMORY_BASE) {
         uint64_t next = l->position;
         if (!bundle_tree_entry(name_space.bundle, file->path, &next, &entry))

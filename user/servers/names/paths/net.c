@@ -94,5 +94,16 @@ static err_t serve_started(struct request *r, const struct net_mounts_started_in
     return E_OK;
 }
 
-const struct net_mounts_server net_handlers = {
-    .started = serve_started, .attach = serve_attach, .identify = serve_identify, .table = serve_table};
+static err_t serve_site_path(struct request *r, const struct net_mounts_site_path_in *in,
+                             struct net_mounts_site_path_out *out)
+{
+    const char *path = mount_table_find(net_table(), in->name, &record) ? record.site_path : "";
+    *out = (struct net_mounts_site_path_out){.path = path, .path_length = (uint32_t)strlen(path)};
+    return E_OK;
+}
+
+const struct net_mounts_server net_handlers = {.started = serve_started,
+                                               .attach = serve_attach,
+                                               .identify = serve_identify,
+                                               .table = serve_table,
+                                               .site_path = serve_site_path};

@@ -1,5 +1,6 @@
 #include "nodes.h"
 
+#include <base/try.h>
 #include <string.h>
 
 _Static_assert(MEMFS_ROOT == VFS_ROOT && BUNDLE_NAME_MAX <= 0xff, "ids");
@@ -82,12 +83,18 @@ static err_t lookup(const struct vfs *v, const struct vfs_step *step, struct vfs
 {
     const struct nodes *tree = v->tree;
     const uint64_t id = step->directory->id;
-    const uint32_t n = id < NODE_BUNDLE ? memfs_child(tree->fs, (uint32_t)id, step->name, step->bytes) : MEMFS_NONE;
-    if (n != MEMFS_NONE)
+    uint32_t n = id < NODE_BUNDLE ? memfs_child(tree->fs, (uint32_t)id, step->name, step->bytes) : MEMFS_NONE;
+    if (n != MEMFS_NONE && !(tree->fs->nodes[n].traits & NODE_OF_SITE_PATH))
         return describe(v, n, node_out);
-    if (node_is_in_memory(id))
-        return E_NO_ENTRY;
-    return lookup_in_bundle(tree, step, node_out);
+    if (n == MEMFS_NONE) {
+        if (node_is_in_memory(id))
+            return E_NO_ENTRY;
+        const err_t err = lookup_in_bundle(tree, step, node_out);
+        if (!err || id != VFS_ROOT || !tree->look_up_site_path)
+            return err;
+    }
+    TRY(tree->look_up_site_path(step, &n));
+    return describe(v, n, node_out);
 }
 
 static uint64_t parent_in_bundle(const struct nodes *tree, uint64_t id)

@@ -11,10 +11,14 @@
 
 #define NODE_BUNDLE (1ull << 32)
 
+#define NODE_OF_SITE_PATH (2 * LAYOUT_DATA_ROOT) /* the trait of the directories of site_paths.c */
+
 struct nodes {
     struct memfs *fs;
     const struct bundle_tree *bundle;
     bool (*redirect)(const struct vfs *v, const struct vfs_path *path, struct vfs_step *step);
+    /* For a name that the root lacks, or that has NODE_OF_SITE_PATH. E_NO_ENTRY, E_SYMLINK. May be NULL. */
+    err_t (*look_up_site_path)(const struct vfs_step *step, uint32_t *node_out);
 };
 
 /* For a struct vfs whose tree is a struct nodes. */

@@ -8,7 +8,7 @@
 #include <string.h>
 
 static struct bundle_tree bundle;
-const struct nodes name_space = {&memfs, &bundle, tree_redirect};
+const struct nodes name_space = {&memfs, &bundle, tree_redirect, site_paths_look_up};
 struct paths paths;
 
 static void make_bundle(void)

@@ -4,8 +4,8 @@
  * views of tasks (views.c) and the proxies of pipes and sockets in /data (proxies.c). The module of memory files stores
  * the nodes.
  *
- * 1. /tmp, /dev, /svc, /net and /usr are nodes in memory. Every other name belongs to the boot bundle, which is
- * read-only.
+ * 1. /tmp, /dev, /svc, /net, /usr and the site paths of NFS mounts are nodes in memory. Every other name belongs to
+ *    the boot bundle, which is read-only.
  * 2. The shared path walk (user/lib/vfs) checks each request with the caller's user id. No other request runs between
  *    that check and the change.
  * 3. A request for a path passes through tree_dispatch, which sets names.user and names.request. It may come through a

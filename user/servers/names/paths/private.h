@@ -56,6 +56,12 @@ uint32_t views_listed(uint32_t view, uint32_t record); /* the node in /tmp, or M
 /* net.c */
 const struct mount_table *net_table(void);
 
+/* site_paths.c */
+void site_paths_update(void);
+err_t site_paths_look_up(const struct vfs_step *step, uint32_t *node_out);
+/* Changes a stop that lies before a site path into PATH_STOP_SITE. */
+void site_paths_name_mount(struct vfs_stop *stop);
+
 /* proxies.c */
 void proxies_freed(const struct memfs_node *node);
 

@@ -250,7 +250,9 @@ err_t directory_walk(struct request *r, struct vfs_path *path, uint64_t top, str
     path->use = VIEW_LOOK;
     vfs.ids = vfs_ids_of(r);
     stop_out->head = (char *)names_bulk;
-    return vfs_advance(&vfs, path, top, stop_out);
+    TRY(vfs_advance(&vfs, path, top, stop_out));
+    site_paths_name_mount(stop_out);
+    return E_OK;
 }
 
 err_t directory_handle(struct request *r, uint64_t id, handle_t *handle_out)

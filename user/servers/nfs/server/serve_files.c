@@ -2,6 +2,7 @@
 #include <abi/binds.h>
 #include <abi/xattr.h>
 #include <base/compare.h>
+#include <mounts/client.h>
 #include <string.h>
 #include <vfs/locks.h>
 
@@ -134,7 +135,9 @@ static err_t on_list(struct request *r, const struct file_list_in *in, struct fi
 
 static err_t give_path(struct request *r, const char **path_out, uint32_t *bytes_out)
 {
-    char *path = strcpy(worker_of(r)->scratch, mount_path);
+    char *path = worker_of(r)->scratch;
+    if ((file_of(r)->flags & OPEN_BIND_SITE_PATH) != OPEN_BIND_SITE_PATH || !*mount_client_site_path(path))
+        strcpy(path, mount_path);
     const err_t err = names_append_path(file_of(r)->node, path, FILE_PATH_PATH_MAX + 1);
     *path_out = err ? "" : path;
     *bytes_out = (uint32_t)strlen(*path_out);

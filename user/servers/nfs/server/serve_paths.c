@@ -1,6 +1,7 @@
 /* directory.msg and names.msg. */
 #include <abi/binds.h>
 #include <abi/xattr.h>
+#include <mounts/client.h>
 #include <string.h>
 
 #include "server.h"
@@ -32,13 +33,26 @@ err_t directory_of_badge(const struct request *r, uint64_t badge, uint64_t *id_o
     return E_OK;
 }
 
-static err_t strip_mount(struct vfs_path *path)
+/* E_SYMLINK: the caller knows a site path that the mount no longer has. */
+static err_t strip_site_path(const struct request *r, struct vfs_path *path)
+{
+    if (strncmp(path->text, NET_DIRECTORY "/", sizeof NET_DIRECTORY) == 0)
+        return E_NO_ENTRY;
+    const char *rest = mount_client_below_site_path(path->text);
+    if (!rest)
+        return E_SYMLINK;
+    path->text = rest;
+    worker_of(r)->bind |= OPEN_BIND_SITE_PATH;
+    return E_OK;
+}
+
+static err_t strip_mount(const struct request *r, struct vfs_path *path)
 {
     const size_t bytes = strlen(mount_path);
     if (path->start != VFS_ROOT)
         return E_OK;
     if (strncmp(path->text, mount_path, bytes) != 0 || (path->text[bytes] && path->text[bytes] != '/'))
-        return E_NO_ENTRY;
+        return strip_site_path(r, path);
     path->text += bytes;
     return E_OK;
 }
@@ -46,7 +60,7 @@ static err_t strip_mount(struct vfs_path *path)
 static err_t path_of(const struct request *r, handle_t directory, const char *text, bool follow, struct vfs_path *path)
 {
     TRY(vfs_path_of(r, directory, text, follow, path));
-    return strip_mount(path);
+    return strip_mount(r, path);
 }
 
 err_t opened_give(struct opened *o, handle_t *handle_out)
@@ -107,7 +121,7 @@ err_t directory_walk(struct request *r, struct vfs_path *path, uint64_t top, str
 {
     *stop_out = (struct vfs_stop){.kind = PATH_STOP_END, .head = worker_of(r)->scratch, .rest = path->text};
     stop_out->head[0] = 0;
-    TRY(strip_mount(path));
+    TRY(strip_mount(r, path));
     if (*path->text)
         return paths_advance(walk_of(r), path, top, stop_out);
     return E_OK;

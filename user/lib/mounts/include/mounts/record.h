@@ -46,6 +46,9 @@ err_t mount_table_update(struct mount_table *table, const struct mount_record *r
 bool mount_table_find_overlap(const struct mount_table *table, const struct mount_record *record,
                               struct mount_record *other_out);
 
+/* What follows the directory in the path. NULL: the path lies elsewhere, or the directory is empty. */
+const char *mount_path_below(const char *path, const char *directory);
+
 /* Final slashes do not count. Returns NULL, or what is wrong with the path; the record is then unchanged. */
 const char *mount_record_set_site_path(struct mount_record *record, const char *path);
 
