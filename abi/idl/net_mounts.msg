@@ -8,7 +8,7 @@ op attach 1 "The caller's own endpoint of the client of a mount, which takes nam
   out optional handle endpoint
   fail E_NO_ENTRY, E_NOT_FOUND, E_NO_DEVICE, E_FULL
 
-op state 2 "The enum net_mount_state and, unless the mount is up, the reason. With `probe` the client asks the NFS server first, for 10 s at most"
+op state 2 "The enum net_mount_state and its reason. With `probe` the client asks the NFS server first, for 10 s at most. If the mount is up, the reason is empty, or tells after a probe why locks do not work"
   in  bool probe
   out u32 state
   out string reason[255]

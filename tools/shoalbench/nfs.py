@@ -1,7 +1,7 @@
-"""The NFS client beside Linux's. Both guests are on one switch with one nfs-ganesha, and take turns."""
+"""The NFS client beside Linux's. Both guests are on one switch with one server, and take turns."""
+import functools
 import io
 import random
-import shutil
 import statistics
 import sys
 import tarfile
@@ -10,6 +10,7 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 
 from linux_nfs_client import TOP, linux_client
+from nfs_server import NfsServer
 from nfs_site import HOST, cluster_with_server
 
 from . import fleet, harness
@@ -17,9 +18,12 @@ from .kind import Kind
 from .row import Row
 
 RATIO, ROUNDS, MEMORY_MIB = 1.5, 3, 512
-LARGE_MIB, FILES = 48, 400
+LARGE_MIB, FILES, UPDATES = 48, 400, 4
 COMMANDS = {f"Writing {LARGE_MIB} MiB": f"dd if=/dev/zero of={TOP}/work/large bs=1M count={LARGE_MIB} conv=fsync",
             f"Reading {LARGE_MIB} MiB": f"dd if={TOP}/work/uncached of=/dev/null bs=1M",
+            f"Updating {LARGE_MIB} MiB in place and reading it, {UPDATES} times":
+                f"cd {TOP}/work && for i in $(seq {UPDATES}); do dd if=/dev/zero of=uncached bs=1M seek=${{i}}0 count=1 "
+                "conv=notrunc,fsync && dd if=uncached of=/dev/null bs=1M || exit; done; cd /",
             f"Unpacking {FILES} small files": f"tar -C {TOP}/work -xf /tmp/tree.tar"}
 
 
@@ -36,22 +40,24 @@ def write_tree(path: Path) -> None:
             archive.addfile(member, io.BytesIO(draw.randbytes(member.size)))
 
 
-def seconds_of_round(run: Callable[[str], str], export: Path, number: int) -> dict[str, float]:
-    work = export / f"work{number}"
+def seconds_of_round(run: Callable[[str], str], server: NfsServer, number: int) -> dict[str, float]:
+    work = server.folder / "open" / f"work{number}"
     work.mkdir()
-    (work / "uncached").write_bytes(random.Random(number).randbytes(1 << 20) * LARGE_MIB)
+    (work / "block").write_bytes(random.Random(number).randbytes(1 << 20))
+    server.shell(f"cd {work}; for i in $(seq {LARGE_MIB}); do cat block; done >uncached; sync uncached")
     seconds = {}
     for name, command in COMMANDS.items():
         start = time.monotonic()
         run(command.replace("/work", f"/{work.name}"))
         seconds[name] = time.monotonic() - start
     assert (work / "large").stat().st_size == LARGE_MIB << 20 and len(list(work.glob("*/*.c"))) == FILES
-    shutil.rmtree(work)
+    assert server.shell(f"dd if={work}/uncached bs=1M skip=10 count=1 2>/dev/null | tr -d '\\0' | wc -c").strip() == "0"
+    server.shell(f"rm -r {work}")
     return seconds
 
 
-def compare() -> Iterator[Row]:
-    with cluster_with_server("bench_nfs", 1, mem=MEMORY_MIB) as (shoal, server):
+def compare(kind: str, where: str) -> Iterator[Row]:
+    with cluster_with_server("bench_nfs", 1, kind, mem=MEMORY_MIB) as (shoal, server):
         export = server.folder / "open"
         write_tree(export / "tree.tar")
         shoal(f"access site set root 0 0 --allow-root && mount add open {HOST}:/open")
@@ -59,12 +65,13 @@ def compare() -> Iterator[Row]:
             clients = [shoal, linux]
             for run in clients:
                 run(f"cp {TOP}/tree.tar /tmp")
-            rounds = [seconds_of_round(clients[number % 2], export, number) for number in range(2 * ROUNDS)]
+            rounds = [seconds_of_round(clients[number % 2], server, number) for number in range(2 * ROUNDS)]
     fleet.log(f"seconds, Shoal and Linux alternately: {rounds}")
     for name in COMMANDS:
         ours, theirs = (statistics.median(seconds[name] for seconds in rounds[first::2]) for first in (0, 1))
-        yield Row(f"{name} over NFS, s", ours, "ratio at most", RATIO, theirs, Kind.TIME)
+        yield Row(f"{name} {where}, s", ours, "ratio at most", RATIO, theirs, Kind.TIME)
 
 
 if __name__ == "__main__":
-    sys.exit(harness.run("nfs", {"all": compare}))
+    sys.exit(harness.run("nfs", {"all": functools.partial(compare, "ganesha", "over NFS"),
+                                 "linux": functools.partial(compare, "linux", "on Linux's server")}))

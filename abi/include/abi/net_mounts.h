@@ -20,7 +20,10 @@
  * checkpoint. A file that it opens from there has the flag too, which then holds for appends. */
 #define OPEN_TASK_OUTPUT 0x400000u
 
-enum net_mount_flags { NET_MOUNT_READ_ONLY = 1 };
+enum net_mount_flags {
+    NET_MOUNT_READ_ONLY = 1,
+    NET_MOUNT_CLUSTER_LOCKS = 2 /* the cluster decides between locks, and the server does not know them */
+};
 
 enum net_mount_state {
     NET_MOUNT_CONNECTING = 1,  /* the first attempt has not ended */

@@ -65,7 +65,7 @@ void stub_start(void)
 void stub_restart(void)
 {
     stub.boots++;
-    memset(stub.locks, 0, sizeof stub.locks);
+    stub.lock_count = 0;
     for (struct stub_file *f = stub.files; f < stub.files + FILES; f++)
         memcpy(f->bytes, f->durable, f->attributes.size = f->durable_size);
 }
@@ -174,6 +174,7 @@ SERVE(WRITE)
         f->durable_size = larger(f->durable_size, in->offset + count);
     }
     *out = (WRITE3resok){change(f, before), count, in->stable, {0}};
+    out->file_wcc.before.attributes_follow = stub.tells_before;
     memcpy(out->verf, &stub.boots, sizeof out->verf);
     return NFS3_OK;
 }
@@ -181,7 +182,8 @@ SERVE(WRITE)
 SERVE(COMMIT)
 {
     make_durable(f);
-    out->file_wcc = (wcc_data){{TRUE, {{f->attributes.size, f->attributes.mtime, f->attributes.ctime}}}, after(f)};
+    out->file_wcc =
+        (wcc_data){{stub.tells_before, {{f->attributes.size, f->attributes.mtime, f->attributes.ctime}}}, after(f)};
     memcpy(out->verf, &stub.boots, sizeof out->verf);
     return NFS3_OK;
 }
@@ -278,56 +280,98 @@ static void serve_nfs(uint32_t procedure, ZDR *in, ZDR *out)
     }
 }
 
-/* ---- NLM ---- */
+/* ---- NLM, as Linux 6.1 serves it ---- */
 
-static const struct stub_lock *conflict(uint32_t id, bool is_exclusive)
+#define LOCKD_PID 143u
+
+static struct vfs_lock lock_of(const nlm4_lock *lock, uint32_t type)
 {
-    for (const struct stub_lock *l = stub.locks; l < stub.locks + LOCKS; l++)
-        if (l->id && l->id != id && (l->is_exclusive || is_exclusive))
+    const uint64_t last = lock->l_len ? lock->l_offset + lock->l_len - 1 : UINT64_MAX;
+    return (struct vfs_lock){.owner = lock->svid, .first = lock->l_offset, .last = last, .type = type};
+}
+
+static const struct vfs_lock *conflict(struct vfs_lock wanted)
+{
+    for (const struct vfs_lock *l = stub.locks; l < stub.locks + stub.lock_count; l++)
+        if (vfs_lock_excludes(l, &wanted))
             return l;
     return NULL;
 }
 
-static void set_lock(uint32_t id, struct stub_lock to)
+void stub_set_lock(uint32_t id, struct vfs_lock wanted)
 {
-    for (struct stub_lock *l = stub.locks; l < stub.locks + LOCKS; l++)
-        if (l->id == id)
-            l->id = 0;
-    for (struct stub_lock *l = stub.locks; to.id; l++)
-        if (!l->id) {
-            *l = to;
-            return;
-        }
+    struct vfs_lock kept[LOCKS + 2];
+    uint32_t count = 0;
+    wanted.owner = id;
+    for (const struct vfs_lock *l = stub.locks; l < stub.locks + stub.lock_count; l++)
+        count += vfs_lock_carve(l, &wanted, kept + count);
+    if (wanted.type != FILE_UNLOCKED)
+        kept[count++] = wanted;
+    CHECK(count <= LOCKS);
+    memcpy(stub.locks, kept, count * sizeof *kept);
+    stub.lock_count = count;
+}
+
+uint32_t stub_lock_at(uint32_t id, uint64_t offset)
+{
+    for (const struct vfs_lock *l = stub.locks; l < stub.locks + stub.lock_count; l++)
+        if (l->owner == id && l->first <= offset && offset <= l->last)
+            return l->type;
+    return FILE_UNLOCKED;
+}
+
+static nlmstat4 serve_LOCK(ZDR *in)
+{
+    NLM4_LOCKargs arguments = {0};
+    CHECK(zdr_NLM4_LOCKargs(in, &arguments));
+    const struct vfs_lock wanted =
+        lock_of(&arguments.lock, arguments.exclusive ? FILE_LOCK_EXCLUSIVE : FILE_LOCK_SHARED);
+    if (stub.is_in_grace != (bool)arguments.reclaim)
+        return NLM4_DENIED_GRACE_PERIOD;
+    if (conflict(wanted))
+        return NLM4_DENIED;
+    stub_set_lock(arguments.lock.svid, wanted);
+    return NLM4_GRANTED;
+}
+
+static nlmstat4 serve_UNLOCK(ZDR *in)
+{
+    NLM4_UNLOCKargs arguments = {0};
+    CHECK(zdr_NLM4_UNLOCKargs(in, &arguments));
+    if (stub.is_in_grace)
+        return NLM4_DENIED_GRACE_PERIOD;
+    stub_set_lock(arguments.lock.svid, lock_of(&arguments.lock, FILE_UNLOCKED));
+    return NLM4_GRANTED;
+}
+
+/* Linux takes each TEST for that of a shared lock, and names itself as the holder. */
+static nlmstat4 serve_TEST(ZDR *in, nlm4_holder *holder_out)
+{
+    NLM4_TESTargs arguments = {0};
+    CHECK(zdr_NLM4_TESTargs(in, &arguments));
+    if (stub.is_in_grace)
+        return NLM4_DENIED_GRACE_PERIOD;
+    const bool is_exclusive = arguments.exclusive && stub.names_holders;
+    const struct vfs_lock *l =
+        conflict(lock_of(&arguments.lock, is_exclusive ? FILE_LOCK_EXCLUSIVE : FILE_LOCK_SHARED));
+    if (!l)
+        return NLM4_GRANTED;
+    *holder_out = (nlm4_holder){l->type == FILE_LOCK_EXCLUSIVE, stub.names_holders ? (uint32_t)l->owner : LOCKD_PID, "",
+                                l->first, l->last - l->first + 1};
+    return NLM4_DENIED;
 }
 
 static void serve_locks(uint32_t procedure, ZDR *in, ZDR *out)
 {
-    NLM4_TESTres result = {.cookie.data = {0, ""}, .reply.status = NLM4_DENIED_GRACE_PERIOD};
-    NLM4_LOCKargs lock = {0};
-    NLM4_UNLOCKargs unlock = {0};
-    NLM4_TESTargs test = {0};
+    NLM4_TESTres result = {.cookie.data = {0, ""}};
     stub.lock_calls++;
-    if (procedure == NLM4_LOCK) {
-        CHECK(zdr_NLM4_LOCKargs(in, &lock));
-        if (stub.is_in_grace == (bool)lock.reclaim)
-            result.reply.status = conflict(lock.lock.svid, lock.exclusive) ? NLM4_DENIED : NLM4_GRANTED;
-        if (result.reply.status == NLM4_GRANTED)
-            set_lock(lock.lock.svid, (struct stub_lock){lock.lock.svid, lock.exclusive});
-    } else if (procedure == NLM4_UNLOCK) {
-        CHECK(zdr_NLM4_UNLOCKargs(in, &unlock));
-        set_lock(unlock.lock.svid, (struct stub_lock){0});
-        result.reply.status = NLM4_GRANTED;
-    } else if (procedure == NLM4_TEST && !stub.is_in_grace) {
-        CHECK(zdr_NLM4_TESTargs(in, &test));
-        const struct stub_lock *l = conflict(test.lock.svid, test.exclusive);
-        result.reply.status = l ? NLM4_DENIED : NLM4_GRANTED;
-        if (l)
-            result.reply.nlm4_testreply_u.lock.holder = (nlm4_holder){l->is_exclusive, l->id, "", 0, 0};
-    }
-    if (procedure == NLM4_TEST)
+    if (procedure == NLM4_TEST) {
+        result.reply.status = serve_TEST(in, &result.reply.nlm4_testreply_u.lock.holder);
         CHECK(zdr_NLM4_TESTres(out, &result));
-    else if (procedure)
-        CHECK(zdr_NLM4_LOCKres(out, &(NLM4_LOCKres){result.cookie, result.reply.status}));
+    } else if (procedure) {
+        const nlmstat4 status = procedure == NLM4_LOCK ? serve_LOCK(in) : serve_UNLOCK(in);
+        CHECK(zdr_NLM4_LOCKres(out, &(NLM4_LOCKres){result.cookie, status}));
+    }
 }
 
 /* ---- calls ---- */
@@ -349,7 +393,8 @@ static void serve_other(uint32_t program, ZDR *in, ZDR *out)
     pmap2_mapping wanted;
     if (program == PMAP_PROGRAM) {
         CHECK(zdr_pmap2_mapping(in, &wanted));
-        CHECK(zdr_u_int(out, &(uint32_t){wanted.prog == NLM_PROGRAM && stub.has_no_locks ? 0 : 2049}));
+        const uint32_t port = wanted.prog == NLM_PROGRAM ? LOCK_PORT : 2049;
+        CHECK(zdr_u_int(out, &(uint32_t){wanted.prog == NLM_PROGRAM && stub.has_no_locks ? 0 : port}));
         return;
     }
     mountres3 result = {stub.has_no_export ? MNT3ERR_ACCES : MNT3_OK,
@@ -417,9 +462,13 @@ static void connection_thread(void *argument)
     for (char *record = record_receive(c->socket, &bytes); record; record = record_receive(c->socket, &bytes)) {
         client_enter();
         AWAIT(!stub.is_down);
+        const uint32_t lock_calls = stub.lock_calls;
         bytes = c->boots == stub.boots ? serve(record, bytes, c->reply) : 0;
+        const bool is_dropped = stub.drops_lock_replies && stub.lock_calls != lock_calls;
         client_leave();
         free(record);
+        if (is_dropped)
+            continue;
         if (!bytes || !record_send(c->socket, (char *)c->reply, bytes, NULL, 0, 0, &(uint32_t){0}))
             break;
     }

@@ -1,4 +1,4 @@
-/* Locks are the server's, or they fail. */
+/* Locks are the server's, or they fail. The stub's lock manager is like Linux's, unless a test says otherwise. */
 #include <vfs/locks.h>
 
 #include "world.h"
@@ -12,11 +12,47 @@ static err_t lock(struct opened *file, uint32_t type)
     return locks_set(file, (struct vfs_lock){.owner = FILE_LOCK_FLOCK, .last = UINT64_MAX, .type = type}, false);
 }
 
+static struct vfs_lock range(uint32_t type, uint64_t from, uint64_t to)
+{
+    return (struct vfs_lock){.owner = FILE_LOCK_OPEN_FILE, .first = from, .last = to, .type = type};
+}
+
+static uint32_t own_type_at(uint64_t offset)
+{
+    return stub_lock_at(the_mount.lock_id, offset);
+}
+
+static void set_whole(uint32_t id, uint32_t type)
+{
+    stub_set_lock(id, range(type, 0, UINT64_MAX));
+}
+
+/* The next call finds its connection closed. */
+static void notice_the_new_connection(void)
+{
+    struct vfs_lock far = range(FILE_LOCK_SHARED, 1000, 1000);
+    lock_manager.contact();
+    CHECK_EQUAL(locks_test(second, &far), E_OK);
+}
+
 static void test_without_a_lock_manager_locks_fail(void)
 {
     stub.has_no_locks = true;
     CHECK_EQUAL(lock(first, FILE_LOCK_SHARED), E_FULL);
+    CHECK_EQUAL(locks_set(first, range(FILE_LOCK_SHARED, 0, 0), true), E_FULL);
+    CHECK_STRING(lock_manager.problem(), "the server runs no lock manager");
     stub.has_no_locks = false;
+}
+
+static void test_behind_a_firewall_a_request_that_must_not_wait_fails(void)
+{
+    struct vfs_lock wanted = range(FILE_LOCK_SHARED, 0, 0);
+    stub.hides_locks = true;
+    CHECK_EQUAL(lock(first, FILE_LOCK_SHARED), E_FULL);
+    CHECK_EQUAL(locks_test(first, &wanted), E_FULL);
+    CHECK_STRING(lock_manager.problem(), "the server's lock manager does not answer on TCP port 4045");
+    stub.hides_locks = false;
+    CHECK(!lock_manager.problem());
 }
 
 static void test_a_lock_brings_fresh_data_and_leaves_durable_data(void)
@@ -28,34 +64,89 @@ static void test_a_lock_brings_fresh_data_and_leaves_durable_data(void)
     CHECK_EQUAL(lock(second, FILE_LOCK_SHARED), E_AGAIN);
     put_text(first, "own");
     CHECK_EQUAL(lock(first, FILE_UNLOCKED), E_OK);
-    CHECK(!memcmp(stub_find("file")->durable, "own", 3) && !stub.locks->id);
+    CHECK(!memcmp(stub_find("file")->durable, "own", 3) && !stub.lock_count);
 }
 
-static void test_only_an_earlier_process_of_this_client_loses_its_lock(void)
+static void test_the_server_has_the_strongest_lock_of_each_byte(void)
 {
-    *stub.locks = (struct stub_lock){FOREIGN, true};
-    CHECK_EQUAL(lock(first, FILE_LOCK_SHARED), E_AGAIN);
-    stub.locks->id = the_mount.lock_prefix << 12 | 5;
-    CHECK_EQUAL(lock(first, FILE_LOCK_EXCLUSIVE), E_OK);
+    enum { BYTES = 12 };
+    struct opened *files[] = {first, second};
+    uint32_t types[2][BYTES] = {0};
+    stub_set_lock(FOREIGN, range(FILE_LOCK_EXCLUSIVE, 7, 7));
+    for (int round = 0; round < 1500; round++) {
+        const uint32_t who = below(2), type = below(3), from = below(BYTES), to = from + below(BYTES - from);
+        bool is_refused = type != FILE_UNLOCKED && from <= 7 && to >= 7;
+        for (uint32_t at = from; at <= to && type != FILE_UNLOCKED; at++)
+            is_refused |= types[!who][at] && (type == FILE_LOCK_EXCLUSIVE || types[!who][at] == FILE_LOCK_EXCLUSIVE);
+        CHECK_EQUAL(locks_set(files[who], range(type, from, to), false), is_refused ? E_AGAIN : E_OK);
+        for (uint32_t at = from; at <= to && !is_refused; at++)
+            types[who][at] = type;
+        for (uint32_t at = 0; at < BYTES; at++)
+            CHECK_EQUAL(own_type_at(at), types[0][at] ? types[0][at] : types[1][at]);
+    }
+    for (int i = 0; i < 2; i++)
+        CHECK_EQUAL(locks_set(files[i], range(FILE_UNLOCKED, 0, UINT64_MAX), false), E_OK);
+    set_whole(FOREIGN, FILE_UNLOCKED);
+    CHECK(!stub.lock_count);
 }
 
-static void test_another_client_may_ask_only_for_a_lock_that_is_left(void)
+static void test_a_file_has_a_note_while_it_is_locked(void)
+{
+    CHECK_EQUAL(lock(first, FILE_LOCK_SHARED), E_OK);
+    CHECK(peers.has_note && peers.notes_written == 1);
+    CHECK_EQUAL(lock(first, FILE_UNLOCKED), E_OK);
+    pass_seconds(10);
+    AWAIT(!first->node->locks);
+    CHECK(!peers.has_note);
+
+    peers.refuses_notes = true;
+    CHECK_EQUAL(lock(first, FILE_LOCK_SHARED), E_OK);
+    peers.refuses_notes = false;
+    pass_seconds(10);
+    AWAIT(peers.has_note);
+    CHECK_EQUAL(lock(first, FILE_UNLOCKED), E_OK);
+}
+
+static void test_what_an_earlier_process_held_is_released(void)
 {
     const nfs_fh3 handle = handle_of(first->node);
-    const uint32_t held = stub.locks->id, left = held ^ 1;
-    CHECK_EQUAL(locks_release_left(&handle, bob, held), E_BUSY);
-    CHECK_EQUAL(locks_release_left(&handle, bob, FOREIGN), E_NOT_FOUND);
-    stub.locks[1] = (struct stub_lock){left, false};
-    CHECK_EQUAL(locks_release_left(&handle, bob, left), E_OK);
-    CHECK(stub.locks->id == held && !stub.locks[1].id);
+    stub_set_lock(the_mount.lock_id, range(FILE_LOCK_EXCLUSIVE, 0, 99));
+    stub_set_lock(FOREIGN, range(FILE_LOCK_EXCLUSIVE, 100, 199));
+    CHECK_EQUAL(locks_set(first, range(FILE_LOCK_SHARED, 10, 19), false), E_OK);
+    CHECK_EQUAL(locks_adopt(&handle, bob, 0), E_OK);
+    CHECK(stub.lock_count == 2 && own_type_at(10) == FILE_LOCK_SHARED && !own_type_at(9) && !own_type_at(20));
+    CHECK_EQUAL(lock(first, FILE_LOCK_SHARED), E_AGAIN);
+    set_whole(FOREIGN, FILE_UNLOCKED);
+    CHECK_EQUAL(locks_set(first, range(FILE_UNLOCKED, 10, 19), false), E_OK);
+}
+
+static void test_a_named_lock_of_an_earlier_release_is_released(void)
+{
+    const nfs_fh3 handle = handle_of(first->node);
+    stub.names_holders = true;
+    set_whole(FOREIGN, FILE_LOCK_EXCLUSIVE);
+    CHECK_EQUAL(lock(first, FILE_LOCK_SHARED), E_AGAIN);
+    pass_seconds(1);
+    peers.left_id = FOREIGN;
+    CHECK_EQUAL(lock(first, FILE_LOCK_SHARED), E_OK);
+    peers.left_id = 0;
+    set_whole(the_mount.lock_id + 5, FILE_LOCK_SHARED);
+    CHECK_EQUAL(lock(first, FILE_LOCK_EXCLUSIVE), E_OK);
+
+    CHECK_EQUAL(locks_release_left(&handle, bob, 0, the_mount.lock_id), E_BUSY);
+    CHECK_EQUAL(locks_release_left(&handle, bob, 0, FOREIGN), E_NOT_FOUND);
+    set_whole(the_mount.lock_id + 6, FILE_LOCK_SHARED);
+    CHECK_EQUAL(locks_release_left(&handle, bob, 0, the_mount.lock_id + 6), E_OK);
+    CHECK(stub.lock_count == 1 && own_type_at(0) == FILE_LOCK_EXCLUSIVE);
+    stub.names_holders = false;
 }
 
 static void test_a_lock_is_reclaimed_after_a_restart(void)
 {
-    const uint32_t id = stub.locks->id;
     stub_restart();
-    stub.is_in_grace = clock_runs = true;
-    AWAIT(stub.locks->id == id);
+    stub.is_in_grace = true;
+    pass_seconds(5);
+    AWAIT(own_type_at(0) == FILE_LOCK_EXCLUSIVE);
     stub.is_in_grace = false;
     CHECK_EQUAL(lock(second, FILE_LOCK_SHARED), E_AGAIN);
     CHECK_STRING(text_of(first), "own");
@@ -63,35 +154,96 @@ static void test_a_lock_is_reclaimed_after_a_restart(void)
 
 static void test_a_new_connection_alone_loses_no_lock(void)
 {
-    stub.boots++;
-    CHECK_EQUAL(lock(second, FILE_LOCK_SHARED), E_AGAIN);
-    CHECK_EQUAL(lock(second, FILE_LOCK_SHARED), E_AGAIN);
-    CHECK(!locks_are_lost(first));
+    for (uint32_t type = FILE_LOCK_SHARED; type <= FILE_LOCK_EXCLUSIVE; type++) {
+        CHECK_EQUAL(lock(first, type), E_OK);
+        stub.boots++;
+        notice_the_new_connection();
+        CHECK(!locks_are_lost(first) && stub.lock_count == 1 && own_type_at(0) == type);
+    }
 }
 
 static void test_the_holder_of_a_lost_lock_cannot_write(void)
 {
+    for (uint32_t rival = FILE_UNLOCKED; rival <= FILE_LOCK_EXCLUSIVE; rival++) {
+        for (uint32_t type = FILE_LOCK_SHARED; type <= FILE_LOCK_EXCLUSIVE; type++) {
+            CHECK_EQUAL(lock(first, type), E_OK);
+            stub_restart();
+            set_whole(FOREIGN, rival);
+            notice_the_new_connection();
+            const bool is_kept = rival == FILE_LOCK_SHARED && type == FILE_LOCK_SHARED;
+            CHECK_EQUAL(opened_write(first, 0, "o", 1, &(uint32_t){0}), is_kept ? E_OK : E_IO);
+            CHECK_EQUAL(lock(first, FILE_UNLOCKED), E_OK);
+            set_whole(FOREIGN, FILE_UNLOCKED);
+            CHECK(!stub.lock_count);
+        }
+    }
+}
+
+static void test_writes_under_a_lost_lock_are_not_sent(void)
+{
+    CHECK_EQUAL(lock(first, FILE_LOCK_EXCLUSIVE), E_OK);
+    CHECK_EQUAL(opened_write(first, 0, "bad", 3, &(uint32_t){0}), E_OK);
     stub_restart();
-    *stub.locks = (struct stub_lock){FOREIGN, true};
-    CHECK_EQUAL(lock(second, FILE_LOCK_SHARED), E_AGAIN); /* which finds the connection closed */
-    CHECK_EQUAL(opened_write(first, 0, "x", 1, &(uint32_t){0}), E_IO);
+    set_whole(FOREIGN, FILE_LOCK_EXCLUSIVE);
+    lock_manager.contact();
+    CHECK_EQUAL(opened_sync(first), E_IO);
+    CHECK(!memcmp(stub_find("file")->bytes, "own", 3));
     CHECK_EQUAL(lock(first, FILE_UNLOCKED), E_OK);
-    put_text(first, "x");
-    stub.locks->id = 0;
+    set_whole(FOREIGN, FILE_UNLOCKED);
+}
+
+static void test_a_release_in_the_grace_period_follows_later(void)
+{
+    CHECK_EQUAL(lock(first, FILE_LOCK_EXCLUSIVE), E_OK);
+    stub.is_in_grace = true;
+    CHECK_EQUAL(lock(first, FILE_UNLOCKED), E_OK);
+    CHECK(stub.lock_count);
+    stub.is_in_grace = false;
+    AWAIT(!stub.lock_count);
+}
+
+static void test_a_grant_whose_reply_was_lost_is_released(void)
+{
+    stub.drops_lock_replies = clock_runs = true;
+    CHECK_EQUAL(lock(first, FILE_LOCK_EXCLUSIVE), E_FULL);
+    CHECK(stub.lock_count);
+    stub.drops_lock_replies = clock_runs = false;
+    AWAIT(!stub.lock_count);
+}
+
+static err_t patient_result = E_UNKNOWN;
+
+static void lock_in_thread(void *unused)
+{
+    client_enter();
+    patient_result = lock(first, FILE_LOCK_SHARED);
+    client_leave();
+}
+
+static void test_a_request_waits_while_the_whole_server_is_away(void)
+{
+    stub_restart();
+    lock_manager.contact();
+    stub.is_down = clock_runs = true;
+    const uint64_t start = host_now();
+    CHECK(host_start_thread(lock_in_thread, NULL));
+    AWAIT(host_now() - start > 30 * SECOND);
+    CHECK_EQUAL(patient_result, E_UNKNOWN);
+    stub.is_down = false;
+    AWAIT(patient_result != E_UNKNOWN);
+    CHECK_EQUAL(patient_result, E_OK);
+    clock_runs = false;
 }
 
 static void test_a_lock_ends_with_its_file(void)
 {
-    CHECK_EQUAL(lock(second, FILE_LOCK_EXCLUSIVE), E_OK);
+    CHECK_EQUAL(lock(second, FILE_LOCK_SHARED), E_OK);
     opened_release(second);
-    CHECK(!stub.locks->id && !first->node->locks);
-}
-
-static void test_a_lock_that_another_node_has_left_is_released(void)
-{
-    pass_seconds(1);
-    *stub.locks = (struct stub_lock){peers.left_id = FOREIGN, true};
-    CHECK_EQUAL(lock(first, FILE_LOCK_EXCLUSIVE), E_OK);
+    CHECK(stub.lock_count);
+    opened_release(first);
+    CHECK(!stub.lock_count);
+    locks_end();
+    CHECK(!peers.has_note);
 }
 
 int main(void)
@@ -100,14 +252,22 @@ int main(void)
     stub_put("file", "old", 0666);
     first = must_open(alice, "file", OPEN_READ | OPEN_WRITE);
     second = must_open(bob, "file", OPEN_READ | OPEN_WRITE);
+    clock_runs = true;
     RUN(test_without_a_lock_manager_locks_fail);
+    RUN(test_behind_a_firewall_a_request_that_must_not_wait_fails);
+    clock_runs = false;
     RUN(test_a_lock_brings_fresh_data_and_leaves_durable_data);
-    RUN(test_only_an_earlier_process_of_this_client_loses_its_lock);
-    RUN(test_another_client_may_ask_only_for_a_lock_that_is_left);
+    RUN(test_the_server_has_the_strongest_lock_of_each_byte);
+    RUN(test_a_file_has_a_note_while_it_is_locked);
+    RUN(test_what_an_earlier_process_held_is_released);
+    RUN(test_a_named_lock_of_an_earlier_release_is_released);
     RUN(test_a_lock_is_reclaimed_after_a_restart);
     RUN(test_a_new_connection_alone_loses_no_lock);
     RUN(test_the_holder_of_a_lost_lock_cannot_write);
+    RUN(test_writes_under_a_lost_lock_are_not_sent);
+    RUN(test_a_release_in_the_grace_period_follows_later);
+    RUN(test_a_grant_whose_reply_was_lost_is_released);
+    RUN(test_a_request_waits_while_the_whole_server_is_away);
     RUN(test_a_lock_ends_with_its_file);
-    RUN(test_a_lock_that_another_node_has_left_is_released);
     return 0;
 }

@@ -109,6 +109,7 @@ static void test_an_append_that_fails_is_reported(void)
 
 static void choose_faults(void)
 {
+    stub.tells_before = below(2);
     static const uint32_t procedures[] = {NFS3_WRITE, NFS3_COMMIT, NFS3_READ, NFS3_SETATTR};
     stub.transfer_max = below(4) ? 0 : 12000;
     stub.hides_attributes = !below(4);
@@ -160,6 +161,28 @@ static void test_random_requests_agree_with_a_model(void)
     CHECK(stub.boots > 20);
 }
 
+static void test_own_writes_keep_the_cache_and_those_of_others_end_it(void)
+{
+    static char bytes[16 * PAGE_BYTES];
+    uint32_t count;
+    memset(bytes, 'a', sizeof bytes - 1);
+    stub_put("updated", bytes, 0644);
+    struct opened *file = must_open(alice, "updated", OPEN_READ | OPEN_WRITE);
+    CHECK_EQUAL(opened_read(file, 0, bytes, sizeof bytes, &count), E_OK);
+    const uint32_t reads = stub.calls[NFS3_READ];
+    for (uint64_t page = 3; page < 6; page++)
+        CHECK_EQUAL(opened_write(file, 2 * page * PAGE_BYTES, "b", 1, &count), E_OK);
+    CHECK_EQUAL(opened_sync(file), E_OK);
+    CHECK(text_of(file)[0] == 'a' && stub.calls[NFS3_READ] == reads);
+
+    bytes[0] = 'c';
+    stub_put("updated", bytes, 0644);
+    CHECK_EQUAL(opened_write(file, 9 * PAGE_BYTES, "b", 1, &count), E_OK);
+    CHECK_EQUAL(opened_sync(file), E_OK);
+    CHECK_EQUAL(text_of(file)[0], 'c');
+    opened_release(file);
+}
+
 int main(void)
 {
     world_start();
@@ -169,6 +192,7 @@ int main(void)
     RUN(test_an_append_follows_another_clients_data);
     RUN(test_an_append_that_outlasts_the_lease_is_placed_anew_or_reported);
     RUN(test_an_append_that_fails_is_reported);
+    RUN(test_own_writes_keep_the_cache_and_those_of_others_end_it);
     RUN(test_random_requests_agree_with_a_model);
     return 0;
 }

@@ -78,7 +78,7 @@ bool host_resolve(const char *name)
 int host_connect(uint16_t port, uint16_t *source_port)
 {
     client_enter();
-    const int socket = stub.is_down ? -ETIMEDOUT : stub_connect();
+    const int socket = stub.is_down || (stub.hides_locks && port == LOCK_PORT) ? -ETIMEDOUT : stub_connect();
     client_leave();
     return socket;
 }
@@ -117,9 +117,28 @@ bool host_ask_to_release(uint32_t prefix, uint32_t owner, uint32_t user, const v
     client_enter();
     const bool is_left = owner == peers.left_id;
     if (is_left)
-        stub.locks->id = 0;
+        stub_set_lock(owner, (struct vfs_lock){.last = UINT64_MAX});
     client_leave();
     return is_left;
+}
+
+bool host_note_locked(const void *handle, uint32_t handle_bytes, uint32_t user)
+{
+    client_enter();
+    const bool is_written = !peers.refuses_notes;
+    peers.has_note |= is_written;
+    peers.notes_written++;
+    client_leave();
+    return is_written;
+}
+
+bool host_drop_note(const void *handle, uint32_t handle_bytes)
+{
+    client_enter();
+    CHECK(!stub_lock_at(the_mount.lock_id, 0));
+    peers.has_note = false;
+    client_leave();
+    return true;
 }
 
 uint32_t host_shown_user(uint32_t uid)
@@ -245,7 +264,11 @@ void world_start(void)
     stub_start();
     alice = identity_find(&(struct identity){.uid = 1001, .gid = 100});
     bob = identity_find(&(struct identity){.uid = 1002, .gid = 100});
-    the_mount = (struct mount){.host = "stub", .export = "/x", .lock_prefix = 7, .limits = {256u << 10, 8, 4}};
+    the_mount = (struct mount){.host = "stub",
+                               .export = "/x",
+                               .arbiter = &lock_manager,
+                               .lock_id = 7 << LOCK_ID_BITS,
+                               .limits = {256u << 10, 8, 4}};
     CHECK(mount_start() && host_start_thread(ticking_thread, NULL));
 }
 

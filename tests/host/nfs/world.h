@@ -3,12 +3,14 @@
 
 #include <test/check.h>
 
+#include "client/arbiter.h"
 #include "client/host.h"
 #include "client/paths.h"
 
 #define FILES      16
 #define FILE_BYTES (1u << 20)
-#define LOCKS      8
+#define LOCKS      32
+#define LOCK_PORT  4045
 
 /* The export is one directory, files[0]. */
 struct stub_file {
@@ -21,15 +23,15 @@ struct stub_file {
 
 struct stub {
     struct stub_file files[FILES];
-    struct stub_lock {
-        uint32_t id; /* 0: unused. A lock covers the whole export */
-        bool is_exclusive;
-    } locks[LOCKS];
+    struct vfs_lock locks[LOCKS]; /* of all files alike. `owner` is the id */
+    uint32_t lock_count;
     uint64_t boots, connections;
-    uint32_t calls[32], lock_calls; /* by procedure */
-    uint32_t xid, repeated_xids;    /* of the last call that lost its reply */
-    uint32_t groups[16];            /* of the last call */
+    uint32_t calls[32], lock_calls;   /* by procedure */
+    uint32_t xid, repeated_xids;      /* of the last call that lost its reply */
+    uint32_t groups[16];              /* of the last call */
+    bool names_holders, tells_before; /* unlike Linux: in replies to TEST; to WRITE and COMMIT */
     /* Faults: */
+    bool hides_locks, drops_lock_replies; /* the lock manager accepts no connection; it works without a word */
     bool is_down, has_no_export, has_no_locks, is_in_grace, hides_attributes;
     uint32_t transfer_max; /* 0: as asked */
     uint32_t damage_rate;  /* one in so many replies has a wrong word */
@@ -49,6 +51,8 @@ extern struct peers {
     const char *takes_end_with;    /* one of them gets the lock once this client knows the end, and leaves this log */
     bool has_taken_end;            /* while this client wrote */
     uint32_t left_id;              /* of a lock that its client would release */
+    bool has_note, refuses_notes;
+    uint32_t notes_written;
 } peers;
 extern const struct identity *alice, *bob;
 
@@ -57,6 +61,8 @@ void stub_start(void);
 int stub_connect(void);
 /* It forgets unstable data, locks and connections. */
 void stub_restart(void);
+void stub_set_lock(uint32_t id, struct vfs_lock wanted);
+uint32_t stub_lock_at(uint32_t id, uint64_t offset); /* its type */
 struct stub_file *stub_find(const char *name);
 /* As another client would. The file is alice's. */
 struct stub_file *stub_put(const char *name, const char *text, uint32_t mode);

@@ -126,6 +126,18 @@ static void test_limits(void)
     CHECK(mount_record_begin(&record, "a", strcat(source, "x")));
 }
 
+static void test_cluster_locks_are_an_option(void)
+{
+    load("mounts 1\n7 0 rw home h /\n");
+    CHECK(!mount_record_begin(&record, "own", "h:/x") && !mount_record_set_site_path(&record, "/x"));
+    record.flags = NET_MOUNT_CLUSTER_LOCKS;
+    CHECK_EQUAL(mount_table_add(&table, &record), E_OK);
+    table.text[table.bytes] = 0;
+    CHECK_STRING(table.text, "mounts 1\n7 0 rw home h /\n0 1 rw,locks=cluster,at=/x own h /x\n");
+    CHECK(mount_table_find(&table, "home", &record) && !record.flags);
+    CHECK(mount_table_find(&table, "own", &record) && record.flags == NET_MOUNT_CLUSTER_LOCKS);
+}
+
 int main(void)
 {
     RUN(test_the_format_of_level_8);
@@ -133,6 +145,7 @@ int main(void)
     RUN(test_bad_input);
     RUN(test_a_site_path_changes_only_its_own_line);
     RUN(test_bad_site_paths);
+    RUN(test_cluster_locks_are_an_option);
     RUN(test_limits);
     return 0;
 }

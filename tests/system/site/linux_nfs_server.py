@@ -48,7 +48,8 @@ class LinuxServer(NfsServer):
 
     def __init__(self, logs):
         super().__init__(logs)
-        self.machine, self.sshfs, self.wiring, self.turn = None, None, None, threading.Lock()
+        self.machine, self.sshfs, self.turn = None, None, threading.Lock()
+        self.wiring = None  # the command that enters its network namespace, its -netdev, and its address
         self.disk, self.view = self.folder / "disk", self.folder / "view"
         write_initramfs(self.folder)
         self.disk.touch()
@@ -70,11 +71,6 @@ class LinuxServer(NfsServer):
         port = self.folder / "port"
         cluster.switch("add_port", number=SWITCH_PORT, path=str(port))
         self.wiring = [], f"stream,server=off,addr.type=unix,addr.path={port}", HOST
-        self.power_on()
-
-    def plug_into_tap(self, inside, tap, address):
-        """`inside` is the command that enters the tap's network namespace."""
-        self.wiring = inside, f"tap,ifname={tap},script=no,downscript=no", address
         self.power_on()
 
     def power_on(self):
@@ -149,3 +145,22 @@ class LinuxServer(NfsServer):
     def close(self):
         self.cut_power()
         super().close()
+
+
+class LinuxServerBehindNat(LinuxServer):
+    """It sees all nodes at one address, as it does behind the gateway. HOST is the router between them."""
+
+    ROUTER, SERVER = "198.51.100.2", "198.51.100.1"
+
+    def plug_into(self, cluster):
+        router = Terminal(["unshare", "--net", "cat"], os.devnull)
+        self.terminals.append(router)
+        router.type("inside", "inside")
+        inside = ["nsenter", "--target", str(router.process.pid), "--net"]
+        self.plug_namespace_into(cluster, inside)
+        rules = (f"table ip nat {{ chain in {{ type nat hook prerouting priority dstnat; iif eth0 dnat to {self.SERVER}; }};"
+                 "chain out { type nat hook postrouting priority srcnat; oif wan masquerade; }; }")
+        subprocess.run([*inside, "sh", "-ec", f"ip tuntap add wan mode tap; ip addr add {self.ROUTER}/24 dev wan;"
+                        f"ip link set wan up; echo 1 >/proc/sys/net/ipv4/ip_forward; nft '{rules}'"], check=True)
+        self.wiring = inside, "tap,ifname=wan,script=no,downscript=no", self.SERVER
+        self.power_on()

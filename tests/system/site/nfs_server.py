@@ -3,8 +3,13 @@ import abc
 import contextlib
 import os
 import pathlib
+import subprocess
 import tempfile
 from typing import NamedTuple
+
+from rack import Terminal
+from shoalcluster import qemu
+from site_network import until
 
 HOST, SWITCH_PORT = "10.0.0.250", 250
 EXPORT_NAMES = ("open", "home", "sealed")
@@ -48,6 +53,20 @@ class NfsServer(abc.ABC):
     @abc.abstractmethod
     def stalled(self) -> contextlib.AbstractContextManager:
         """The server accepts requests, and answers them afterwards."""
+
+    def plug_namespace_into(self, cluster, inside):
+        """The network namespace that the command `inside` enters becomes HOST. A QEMU without a machine relays the frames."""
+        port = self.folder / "port"
+        cluster.switch("add_port", number=SWITCH_PORT, path=str(port))
+        script = f"ip tuntap add eth0 mode tap; ip addr add {HOST}/24 dev eth0; ip link set eth0 up txqueuelen 10000"
+        subprocess.run([*inside, "sh", "-ec", script], check=True)
+        self.terminals.append(Terminal([
+            *inside, qemu.QEMU, "-machine", "none", "-nodefaults", "-display", "none",
+            "-netdev", "tap,id=host,ifname=eth0,script=no,downscript=no,vnet_hdr=off",
+            "-netdev", f"stream,id=cluster,server=off,addr.type=unix,addr.path={port}",
+            "-netdev", "hubport,id=a,hubid=0,netdev=host", "-netdev", "hubport,id=b,hubid=0,netdev=cluster"],
+            self.logs / "cable.log"))
+        until(lambda: b"LOWER_UP" in subprocess.check_output([*inside, "ip", "link", "show", "eth0"]))
 
     def has_unread_calls(self):
         return any(int(line.split()[0]) for line in self.shell("ss -Htn state established sport = 2049").splitlines())

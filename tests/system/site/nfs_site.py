@@ -9,10 +9,10 @@ import clusters
 import pytest
 from job_cluster import Shell
 from limits import HANG_S
-from linux_nfs_server import LinuxServer
-from nfs_server import HOST, SWITCH_PORT, NfsServer
+from linux_nfs_server import LinuxServer, LinuxServerBehindNat
+from nfs_server import HOST, SWITCH_PORT, NfsServer  # noqa: F401 (the tests import the first two from here)
 from rack import Terminal
-from shoalcluster import paths, qemu
+from shoalcluster import paths
 from site_network import until
 
 needs_root = pytest.mark.skipif(os.geteuid() != 0, reason="network namespaces need root")
@@ -58,15 +58,7 @@ class GaneshaServer(NfsServer):
         return self.terminals[-1]
 
     def plug_into(self, cluster):
-        """A QEMU without a machine relays the frames."""
-        port = self.folder / "port"
-        cluster.switch("add_port", number=SWITCH_PORT, path=str(port))
-        self.shell(f"ip tuntap add eth0 mode tap; ip addr add {HOST}/24 dev eth0; ip link set eth0 up txqueuelen 10000")
-        self.run("cable", [qemu.QEMU, "-machine", "none", "-nodefaults", "-display", "none",
-                           "-netdev", "tap,id=host,ifname=eth0,script=no,downscript=no,vnet_hdr=off",
-                           "-netdev", f"stream,id=cluster,server=off,addr.type=unix,addr.path={port}",
-                           "-netdev", "hubport,id=a,hubid=0,netdev=host", "-netdev", "hubport,id=b,hubid=0,netdev=cluster"])
-        until(lambda: "LOWER_UP" in self.shell("ip link show eth0"))
+        self.plug_namespace_into(cluster, self.inside)
 
     def answers(self, program):
         return not subprocess.run([*self.inside, "rpcinfo", "-T", "tcp", "127.0.0.1", program], capture_output=True).returncode
@@ -122,8 +114,9 @@ class NfsServerThatLosesPower(GaneshaServer):
                 os.truncate(path, path.stat().st_size - lost)
 
 
-SERVERS = {"ganesha": GaneshaServer, "linux": LinuxServer}
-with_each_server = pytest.fixture(scope="module", params=SERVERS)  # for a fixture that passes `request.param` on as `kind`
+SERVERS = {"ganesha": GaneshaServer, "linux": LinuxServer, "nat": LinuxServerBehindNat}
+# For a fixture that passes `request.param` on as `kind`.
+with_each_server = pytest.fixture(scope="module", params=["ganesha", "linux"])
 
 
 @contextlib.contextmanager

@@ -94,7 +94,8 @@ def test_each_node_starts_its_own_client_at_the_first_use(sh, alice, files):
     assert ok(alice("cd /net/open && on 2 cat hello && cd .. && pwd && cat open/../open/hello")) == "hello\n/net\nhello\n"
     assert [clients(sh, node) for node in (2, 3)] == [["nfs-open"], []]
     assert sh.json("mount list") == [{"name": "open", "path": "/net/open", "site_path": None, "host": HOST, "export": "/open",
-                                      "read_only": False, "state": "up", "reason": None}]
+                                      "read_only": False, "state": "up", "reason": None,
+                                      "cluster_locks": False, "lock_problem": None}]
     assert sh("mount").split() == ["PATH", "SOURCE", "MODE", "STATE", "/net/open", f"{HOST}:/open", "rw", "up"]
     assert "exists" in sh(f"mount add open {HOST}:/home", status=1)
     assert f"mount add open {HOST}:/open" in sh("events")

@@ -135,9 +135,7 @@ def test_a_removed_file_stays_open_here_and_is_stale_elsewhere(here):
     assert "Stale" in here("{ on 2 rm f </dev/null; cat; } <f", status=1)
 
 
-def test_locks_exclude_other_nodes(server, here):
-    if server.LOCK_KIND == "POSIX":
-        pytest.xfail("Linux's lock manager does not name a lock's holder")
+def test_locks_exclude_other_nodes(here):
     assert here(": >lock; flock lock on 2 sh -c 'flock -n lock echo wrong || echo busy'; on 2 flock -n lock echo free"
                 ).split() == ["busy", "free"]
     count = "for i in 1 2 3 4 5; do sqlite3 -cmd '.timeout 100000' db 'update t set n = n + 1'; done"

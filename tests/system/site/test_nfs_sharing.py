@@ -126,9 +126,7 @@ def test_a_backup_has_the_mounts_the_site_ids_and_the_relay(sh, alice, logs):
     assert all(word in restored for word in ("/net/small", "1001", "site.test"))
 
 
-def test_the_lock_of_a_crashed_node_ends_when_the_node_returns(site, sh, files):
-    if site[1].LOCK_KIND == "POSIX":
-        pytest.xfail("Linux's lock manager does not name a lock's holder")
+def test_the_lock_of_a_crashed_node_ends_when_the_node_returns(sh, files):
     sh.cluster.type(3, "flock /net/open/lock sh -c 'touch /net/open/held; sleep 1000' &\r")
     sh.until((files / "held").exists, "the lock is held")
     sh("flock -n /net/open/lock true", status=1)

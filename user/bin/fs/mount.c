@@ -20,10 +20,11 @@
 #define PROBE_MS    15000u
 #define STACK_BYTES ((size_t)64 * 1024)
 
-static const char usage[] = "usage: mount [list] [--json]\n"
-                            "       mount add NAME HOST:/EXPORT [--at PATH] [--read-only] [--no-check]\n"
-                            "       mount at NAME PATH|none\n"
-                            "       mount remove NAME\n";
+static const char usage[] =
+    "usage: mount [list] [--json]\n"
+    "       mount add NAME HOST:/EXPORT [--at PATH] [--read-only] [--cluster-locks] [--no-check]\n"
+    "       mount at NAME PATH|none\n"
+    "       mount remove NAME\n";
 
 /* ---- the stored table ---- */
 
@@ -157,6 +158,11 @@ static void probe_all(struct probe *probes, uint32_t count)
         pthread_join(probes[i].thread, NULL);
 }
 
+static bool has_lock_problem(const struct probe *p)
+{
+    return p->state == NET_MOUNT_UP && p->reason[0];
+}
+
 static const char *state_word(uint32_t state)
 {
     static const char *const words[] = {"unknown", "connecting", "up", "unreachable", "refused"};
@@ -180,6 +186,8 @@ static void print_json(const struct probe *probes, uint32_t count)
         json_bool(&j, "read_only", p->record.flags & NET_MOUNT_READ_ONLY);
         json_string(&j, "state", state_word(p->state));
         json_string(&j, "reason", p->state == NET_MOUNT_UP ? NULL : p->reason);
+        json_bool(&j, "cluster_locks", p->record.flags & NET_MOUNT_CLUSTER_LOCKS);
+        json_string(&j, "lock_problem", has_lock_problem(p) ? p->reason : NULL);
         json_end(&j);
     }
     json_end(&j);
@@ -195,10 +203,11 @@ static void print_rows(const struct probe *probes, uint32_t count)
     }
     printf("%-*s  %-*s  MODE  STATE\n", (int)sizeof NET_DIRECTORY + name_width, "PATH", source_width, "SOURCE");
     for (const struct probe *p = probes; p < probes + count; p++) {
-        const bool has_reason = p->state != NET_MOUNT_UP && p->reason[0];
-        printf(NET_DIRECTORY "/%-*s  %-*s  %-4s  %s%s%s\n", name_width, p->record.name, source_width,
+        const char *joint = has_lock_problem(p) ? ", but " : ": ";
+        printf(NET_DIRECTORY "/%-*s  %-*s  %-4s  %s%s%s%s\n", name_width, p->record.name, source_width,
                mount_record_source(&p->record, source), p->record.flags & NET_MOUNT_READ_ONLY ? "ro" : "rw",
-               state_word(p->state), has_reason ? ": " : "", has_reason ? p->reason : "");
+               state_word(p->state), p->reason[0] ? joint : "", p->reason,
+               p->record.flags & NET_MOUNT_CLUSTER_LOCKS ? " (cluster locks)" : "");
     }
     for (const struct probe *p = probes; p < probes + count; p++)
         if (p->record.site_path[0])
@@ -225,11 +234,11 @@ static int list_command(bool json)
 
 static int add_command(char **words, int argc, char **argv)
 {
-    bool is_read_only = false, is_unchecked = false;
+    bool is_read_only = false, has_cluster_locks = false, is_unchecked = false;
     const char *site_path = NULL;
-    const struct cli_option mount_add_options[] = {CLI_TEXT("at", 0, &site_path),
-                                                   CLI_FLAG("read-only", 0, &is_read_only),
-                                                   CLI_FLAG("no-check", 0, &is_unchecked), CLI_END};
+    const struct cli_option mount_add_options[] = {
+        CLI_TEXT("at", 0, &site_path), CLI_FLAG("read-only", 0, &is_read_only),
+        CLI_FLAG("cluster-locks", 0, &has_cluster_locks), CLI_FLAG("no-check", 0, &is_unchecked), CLI_END};
     struct cli_parser p = {.min = 2, .max = 2};
     struct probe probe = {.state = NET_MOUNT_UP};
     if (!cli_parse(&p, mount_add_options, words))
@@ -242,6 +251,10 @@ static int add_command(char **words, int argc, char **argv)
     probe.record.flags = is_read_only ? NET_MOUNT_READ_ONLY : 0;
     if (site_path)
         set_site_path(&probe.record, site_path);
+    if (has_cluster_locks && shoal_level_is_below(LEVEL_CLUSTER_LOCKS))
+        errx(1, "--cluster-locks needs format level %u; see `upgrade status`", LEVEL_CLUSTER_LOCKS);
+    if (has_cluster_locks)
+        probe.record.flags |= NET_MOUNT_CLUSTER_LOCKS;
     store_record(&probe.record);
     if (!is_unchecked)
         (void)probe_server(&probe);
@@ -249,6 +262,8 @@ static int add_command(char **words, int argc, char **argv)
         (void)delete_record(name, probe.record.id);
         errx(1, "cannot mount %s: %s", source, probe.reason);
     }
+    if (has_lock_problem(&probe) && !has_cluster_locks)
+        warnx("locks will fail, because %s; mend that, or add the mount anew with --cluster-locks", probe.reason);
     control_event_report_command(0, argc, argv);
     printf("Every node has %s at " NET_DIRECTORY "/%s%s%s.\n", source, name, site_path ? " and " : "",
            probe.record.site_path);

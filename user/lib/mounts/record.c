@@ -176,6 +176,8 @@ static bool read_options(char *options, struct mount_record *r)
             *next++ = 0;
         if (option == options && strcmp(option, "ro") == 0)
             r->flags |= NET_MOUNT_READ_ONLY;
+        else if (option != options && strcmp(option, "locks=cluster") == 0)
+            r->flags |= NET_MOUNT_CLUSTER_LOCKS;
         else if (option != options && strncmp(option, "at=/", strlen("at=/")) == 0 &&
                  strlen(option + strlen("at=")) <= NET_SITE_PATH_MAX)
             strcpy(r->site_path, option + strlen("at="));
@@ -242,9 +244,10 @@ static err_t write_line(struct mount_table *table, uint32_t start, uint32_t end,
 {
     char line[MOUNT_TABLE_BYTES];
     ASSERT(!fault_of(record));
-    base_format(line, sizeof line, "%s%llu %u %s%s%s %s %s %s\n", table->bytes ? "" : HEADER,
+    base_format(line, sizeof line, "%s%llu %u %s%s%s%s %s %s %s\n", table->bytes ? "" : HEADER,
                 (unsigned long long)record->id, record->number, record->flags & NET_MOUNT_READ_ONLY ? "ro" : "rw",
-                record->site_path[0] ? ",at=" : "", record->site_path, record->name, record->host, record->export);
+                record->flags & NET_MOUNT_CLUSTER_LOCKS ? ",locks=cluster" : "", record->site_path[0] ? ",at=" : "",
+                record->site_path, record->name, record->host, record->export);
     const uint32_t bytes = (uint32_t)strlen(line), kept = table->bytes - (end - start);
     if (bytes > sizeof table->text - kept)
         return E_FULL;

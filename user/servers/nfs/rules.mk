@@ -6,6 +6,7 @@ $(eval $(call THIRD_PARTY_ARCHIVES,libnfs,$(NFS)/libnfs/archive.sh,libnfs,$(call
 
 NFS_SOURCES := $(NFS_CLIENT) $(wildcard $(NFS)/server/*.c)
 $(eval $(call C_PROGRAM,bin/nfs-client,$(NFS_SOURCES) $(MOUNTS_CLIENT_SOURCES),\
-  $(NFS_INCLUDE) $(PAGER_INCLUDE) $(MOUNTS_INCLUDE),$(FILE_SERVER_OBJECTS) $(ARCHIVES)/libnfs/libnfs.a))
+  $(NFS_INCLUDE) $(PAGER_INCLUDE) $(MOUNTS_INCLUDE) -Iuser/sdk/include,\
+  $(FILE_SERVER_OBJECTS) $(USER)/libcluster.a $(ARCHIVES)/libnfs/libnfs.a))
 $(NFS_SOURCES:%.c=$(USER)/programs/bin/nfs-client.dir/%.o): | $(THIRD)/libnfs/src.stamp
 $(call manifests,$(NFS))

@@ -85,6 +85,7 @@ int main(void)
         thread_start(recorder_thread);
         thread_start(log_thread);
         thread_start(disk_health_thread);
+        thread_start(nfs_locks_thread);
         err = os_serve(&server);
     }
     os_panic("node: %s", os_error_text(err));

@@ -34,6 +34,9 @@ struct members {
     struct cluster_node rows[CLUSTER_NODES_ROWS_MAX / sizeof(struct cluster_node)];
 };
 
+/* nfs_locks.c */
+void nfs_locks_thread(void); /* it ends soon after the node has joined */
+
 /* members.c */
 struct cluster_status status_read(void);                    /* zeroed after an error */
 const struct cluster_node *members_next(struct members *m); /* NULL: there are no more */

@@ -58,6 +58,8 @@ uint64_t writes_end(const struct node *node);
 void writes_overlay(const struct node *node, uint64_t offset, char *to, uint64_t bytes);
 /* Counts bytes that were lost. */
 void writes_note_error(struct node *node, err_t err);
+/* A lock on the file is lost. Those that would still have to be sent fail. */
+void writes_fence(struct node *node);
 void writes_tick(void);
 
 /* ---- appends.c ---- */
@@ -81,11 +83,16 @@ err_t locks_set(struct opened *file, struct vfs_lock wanted, bool waits);
 err_t locks_test(struct opened *file, struct vfs_lock *lock);
 void locks_close(struct opened *file);
 bool locks_are_held(const struct opened *file);
-/* Whether the server has forgotten a lock that was taken through this file. */
+/* Whether the arbiter has forgotten a lock that was taken through this file. */
 bool locks_are_lost(const struct opened *file);
 /* Blocks until the locks taken through this file are confirmed. E_IO if one is lost. */
 err_t locks_check(const struct opened *file);
+/* Whether the file has locks that are not confirmed in the present term. */
+bool locks_are_in_doubt(const struct node *node);
+/* Blocks. Takes over a file of which an earlier process of this client has left a note, and releases what it held. */
+err_t locks_adopt(const nfs_fh3 *handle, const struct identity *who, uint32_t user);
 /* Blocks. Releases the owner's locks on a file if an earlier process of this client has left them.
  * E_BUSY: a program holds them. E_NOT_FOUND: the owner is another client's. */
-err_t locks_release_left(const nfs_fh3 *handle, const struct identity *who, uint32_t owner);
-void locks_tick(void);
+err_t locks_release_left(const nfs_fh3 *handle, const struct identity *who, uint32_t user, uint32_t owner);
+/* Blocks. For the end of the process, after its files are closed. */
+void locks_end(void);

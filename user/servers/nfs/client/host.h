@@ -39,6 +39,11 @@ bool host_unlock_end(const struct end_lock *lock);
  * Shoal's `user`. Returns whether that has succeeded. */
 bool host_ask_to_release(uint32_t prefix, uint32_t owner, uint32_t user, const void *handle, uint32_t handle_bytes);
 
+/* Without the mutex, and both block for seconds at most. They write and delete the cluster's note of a locked file, and
+ * return whether that has surely succeeded. */
+bool host_note_locked(const void *handle, uint32_t handle_bytes, uint32_t user);
+bool host_drop_note(const void *handle, uint32_t handle_bytes);
+
 /* Site ids as Shoal's. */
 uint32_t host_shown_user(uint32_t uid);
 uint32_t host_shown_group(uint32_t gid);

@@ -1,46 +1,51 @@
-/* Locks, at the server's lock manager (NLM). It decides every conflict, also between two programs of this node.
+/* The locks of this node's programs.
  *
- * 1. Each owner of locks on a file has an id at the server, which begins with this client's prefix. As on Linux, flock
- *    is a record lock on the whole file there.
- * 2. The server never calls this client, so NAT does no harm. A waiter asks again and again instead.
- * 3. Writes are durable before a lock changes, and the cache is dropped once a lock is granted.
- * 4. While locks are held, a thread keeps the connection in use. A new connection may mean that the server has
- *    restarted, so each lock is then reclaimed, and its holder waits for that. One that the server has forgotten is
- *    *lost*: reads and writes through its open file fail until it is released.
- * 5. A lock with this client's prefix that no owner here has is left from an earlier process. It is released when it
- *    is in the way. Only its own node can do that, so a client that meets another's lock asks that one to check. */
+ * 1. Conflicts between them are decided here. As on Linux, flock is a record lock on the whole file.
+ * 2. The arbiter (arbiter.h) has at least the *cover* of a file: for each byte, the strongest lock of any program here.
+ *    The cover rises there before it rises here, and falls here first. Where the arbiter may have more, the file is
+ *    *unsettled*. A thread settles it if the request could not, so no release waits for an arbiter that is away.
+ * 3. A waiter for another client's lock asks again and again.
+ * 4. Writes are durable before a lock changes, and the cache is dropped once a lock is granted.
+ * 5. In each new term the locks are confirmed. Until then their holders wait, and the file's writes are not sent. A
+ * lock that the arbiter has forgotten is *lost*: the unsent writes fail, and so do reads and writes through its open
+ * file until it is released.
+ * 6. If the arbiter keeps locks after their client's end, the cluster has a *note* of each locked file. The node's next
+ *    client settles those files. A note outlasts its locks by some seconds, since most files are locked again soon. */
 #include <base/compare.h>
 #include <stdlib.h>
-#include <vfs/locks.h>
 
+#include "arbiter.h"
 #include "host.h"
 #include "opened.h"
 
-#define OWNER_BITS     12u /* of an id; the first number is for tests */
-#define OWNERS_MAX     (1u << OWNER_BITS)
 #define WAITERS_MAX    512u /* each takes a worker */
 #define FIRST_PAUSE_NS (20 * MILLISECOND)
 #define CHECK_NS       (5 * SECOND)
-#define ASK_PAUSE_NS   SECOND /* after another client has released nothing */
+#define NOTE_KEPT_NS   (10 * SECOND)
+#define NOTE_RETRY_NS  (10 * SECOND)
 
 struct held {
     struct list in_node;
     struct vfs_lock lock;
     const struct identity *who;
-    uint32_t id;
     bool is_lost;
 };
 
 struct locks {
     struct list held, in_all;
     struct node *node;
-    struct gate gate;    /* for each change of `held` */
-    uint32_t visitors;   /* threads that use this structure */
-    uint64_t connection; /* on which the locks were last confirmed */
-    bool is_recovering;
+    const struct identity *who; /* the last to lock it, who also settles it */
+    uint32_t user;              /* Shoal's id of that one */
+    struct gate gate;           /* for each change of `held`, of the arbiter's locks and of the note */
+    uint32_t visitors;          /* threads that use this structure */
+    uint32_t closers;           /* of those, the ones that are about to release a closed file's locks */
+    uint64_t term;              /* in which the locks were last confirmed */
+    uint64_t used_ns;
+    uint64_t unsettled_first, unsettled_last;
+    bool is_unsettled;
+    bool is_noted, may_be_noted;
 };
 
-static struct link manager = {.program = &lock_program};
 static struct list locked = LIST_INIT(locked);
 static pthread_cond_t never = PTHREAD_COND_INITIALIZER;
 static uint32_t waiters;
@@ -50,283 +55,90 @@ static struct held *held_of(const struct list *item)
     return container_of(item, struct held, in_node);
 }
 
-/* ---- calls ---- */
-
-static nlm4_lock describe(struct node *node, const struct held *h)
+static bool is_postponed(err_t err)
 {
-    const uint64_t last = h->lock.last;
-    return (nlm4_lock){.caller_name = machine_name,
-                       .fh = {{node->handle_bytes, node->handle}},
-                       .oh = machine_name,
-                       .svid = h->id,
-                       .l_offset = h->lock.first,
-                       .l_len = last >= INT64_MAX ? 0 : last - h->lock.first + 1};
+    return err == E_BUSY || err == E_UNKNOWN;
 }
 
-/* It waits even for a caller that has left, because the outcome must be known. */
-static nlmstat4 call_manager(struct node *node, const struct held *h, const struct procedure *procedure,
-                             void *arguments, nlm4_holder *holder_out)
+/* ---- the locks of one file ---- */
+
+static bool has_same_owner(const struct vfs_lock *a, const struct vfs_lock *b)
 {
-    SCOPED_CALL call = NULL;
-    union {
-        NLM4_TESTres test; /* the others end after its status */
-        NLM4_LOCKres lock;
-    } result;
-    const struct call_text text = node_call_text(node, h->who, procedure, arguments);
-    const struct caller *caller = client_work_for(NULL);
-    const err_t err = rpc_call(&manager, &text, &call, &result);
-    client_work_for(caller);
-    if (!err && holder_out)
-        *holder_out = result.test.reply.nlm4_testreply_u.lock.holder;
-    return err ? NLM4_FAILED : result.lock.status;
+    return a->server == b->server && a->owner == b->owner && (!vfs_lock_is_open_files(a->owner) || a->file == b->file);
 }
 
-#define COOKIE                                                                                                         \
-    {                                                                                                                  \
-        {                                                                                                              \
-            sizeof(uint32_t), (char *)&(uint32_t)                                                                      \
-            {                                                                                                          \
-                (uint32_t) rpc_next_number                                                                             \
-            }                                                                                                          \
-        }                                                                                                              \
-    }
-
-static nlmstat4 call_lock(struct node *node, const struct held *h, bool reclaims)
+static bool overlap(const struct vfs_lock *a, const struct vfs_lock *b)
 {
-    if (h->lock.type == FILE_UNLOCKED)
-        return call_manager(node, h, &lock_UNLOCK, &(NLM4_UNLOCKargs){COOKIE, describe(node, h)}, NULL);
-    NLM4_LOCKargs arguments = {COOKIE, FALSE, h->lock.type == FILE_LOCK_EXCLUSIVE, describe(node, h), reclaims, 1};
-    return call_manager(node, h, &lock_LOCK, &arguments, NULL);
+    return a->first <= b->last && b->first <= a->last;
 }
 
-static nlmstat4 call_test(struct node *node, const struct held *h, nlm4_holder *holder_out)
-{
-    NLM4_TESTargs arguments = {COOKIE, h->lock.type == FILE_LOCK_EXCLUSIVE, describe(node, h)};
-    return call_manager(node, h, &lock_TEST, &arguments, holder_out);
-}
-
-static err_t error_of(nlmstat4 status)
-{
-    switch (status) {
-    case NLM4_GRANTED:
-        return E_OK;
-    case NLM4_DENIED:
-    case NLM4_BLOCKED:
-        return E_AGAIN;
-    case NLM4_DEADLCK:
-        return E_DEADLOCK;
-    case NLM4_STALE_FH:
-        return E_STALE;
-    default:
-        return E_FULL;
-    }
-}
-
-/* ---- owners ---- */
-
-static uint32_t first_id(void)
-{
-    return the_mount.lock_prefix << OWNER_BITS;
-}
-
-static const struct held *held_with_id(const struct locks *l, uint32_t id)
-{
-    list_for_each(item, &l->held) if (held_of(item)->id == id) return held_of(item);
-    return NULL;
-}
-
-static const struct held *held_by_owner(const struct locks *l, const struct vfs_lock *lock)
+static bool owner_holds_part(const struct locks *l, const struct vfs_lock *lock)
 {
     list_for_each(item, &l->held)
     {
-        const struct vfs_lock *other = &held_of(item)->lock;
-        if (other->server == lock->server && other->owner == lock->owner &&
-            (!vfs_lock_is_open_files(lock->owner) || other->file == lock->file))
-            return held_of(item);
-    }
-    return NULL;
-}
-
-/* A new owner's id is unlikely to be that of a lock left from an earlier process. */
-static err_t choose_id(const struct locks *l, struct held *h)
-{
-    const struct held *known = held_by_owner(l, &h->lock);
-    uint32_t start;
-    if (known) {
-        h->id = known->id;
-        return E_OK;
-    }
-    host_random(&start, sizeof start);
-    for (uint32_t i = 0; i < OWNERS_MAX; i++) {
-        h->id = first_id() + (start + i) % OWNERS_MAX;
-        if (h->id != first_id() && !held_with_id(l, h->id))
-            return E_OK;
-    }
-    return E_FULL;
-}
-
-static bool is_own_id(uint32_t id)
-{
-    return id - first_id() < OWNERS_MAX;
-}
-
-/* With the gate. */
-static nlmstat4 release_left(struct locks *l, const struct identity *who, uint32_t id)
-{
-    ASSERT(l->gate.is_closed && is_own_id(id) && !held_with_id(l, id));
-    return call_lock(l->node, &(struct held){.lock.last = UINT64_MAX, .who = who, .id = id}, false);
-}
-
-/* As call_test, but it releases the locks of rule 5 that it finds. */
-static nlmstat4 find_conflict(struct locks *l, const struct held *wanted, nlm4_holder *holder, bool *has_released)
-{
-    for (uint32_t released = 0;;) {
-        const nlmstat4 status = call_test(l->node, wanted, holder);
-        if (status != NLM4_DENIED || !is_own_id(holder->svid) || holder->svid == released ||
-            held_with_id(l, holder->svid))
-            return status;
-        *has_released |= release_left(l, wanted->who, released = holder->svid) == NLM4_GRANTED;
-    }
-}
-
-/* ---- recovery ---- */
-
-/* A server refuses to reclaim outside its grace period, whether or not it still has the lock. */
-static bool confirm(struct node *node, const struct held *h)
-{
-    struct held probe = *h;
-    probe.id = first_id();
-    probe.lock.type = FILE_LOCK_EXCLUSIVE;
-    for (;;) {
-        nlm4_holder holder;
-        const nlmstat4 reclaimed = call_lock(node, h, true);
-        if (reclaimed == NLM4_GRANTED)
+        if (has_same_owner(&held_of(item)->lock, lock) && overlap(&held_of(item)->lock, lock))
             return true;
-        const nlmstat4 status = call_test(node, &probe, &holder);
-        if (status == NLM4_DENIED && holder.svid != h->id && !holder.exclusive && h->lock.type == FILE_LOCK_SHARED)
-            return call_lock(node, h, false) == NLM4_GRANTED;
-        if (status != NLM4_DENIED_GRACE_PERIOD || reclaimed != NLM4_DENIED_GRACE_PERIOD)
-            return status == NLM4_DENIED && holder.svid == h->id;
-        (void)client_pause(&never, SECOND);
     }
+    return false;
 }
 
-static bool is_connected(void)
+static const struct vfs_lock *local_conflict(const struct locks *l, const struct vfs_lock *wanted)
 {
-    return manager.is_connected && !manager.is_broken;
-}
-
-static err_t ping(void)
-{
-    static const struct identity root;
-    SCOPED_CALL call = NULL;
-    return rpc_call(&manager, &(struct call_text){.procedure = &any_NULL, .who = &root}, &call, NULL);
-}
-
-/* With the gate. */
-static void recover(struct locks *l)
-{
-    const struct caller *caller = client_work_for(NULL);
-    if (!list_empty(&l->held) && !is_connected())
-        (void)ping();
-    while (l->connection != manager.connections) {
-        l->connection = manager.connections;
-        l->is_recovering = true;
-        list_for_each(item, &l->held)
-        {
-            struct held *h = held_of(item);
-            if (!h->is_lost) {
-                h->is_lost = !confirm(l->node, h);
-                if (h->is_lost)
-                    host_warn("the NFS server has lost a lock; reads and writes of its holder now fail");
-            }
-        }
-    }
-    l->is_recovering = false;
-    client_work_for(caller);
-}
-
-static void leave(struct locks *l)
-{
-    if (--l->visitors || !list_empty(&l->held))
-        return;
-    l->node->locks = NULL;
-    node_release(l->node);
-    list_remove(&l->in_all);
-    pthread_cond_destroy(&l->gate.opened);
-    free(l);
-}
-
-static struct locks *first_unconfirmed(void)
-{
-    list_for_each(item, &locked)
+    list_for_each(item, &l->held)
     {
-        struct locks *l = container_of(item, struct locks, in_all);
-        if (l->connection != manager.connections && !list_empty(&l->held))
-            return l;
+        const struct held *h = held_of(item);
+        if (!h->is_lost && !has_same_owner(&h->lock, wanted) && overlap(&h->lock, wanted) &&
+            (h->lock.type == FILE_LOCK_EXCLUSIVE || wanted->type == FILE_LOCK_EXCLUSIVE))
+            return &h->lock;
     }
     return NULL;
 }
 
-static void keeping_thread(void *unused)
+static struct held *held_through(const struct opened *file, bool must_be_lost)
 {
-    client_enter();
-    for (uint64_t checked_ns = 0;; (void)client_pause(&never, SECOND)) {
-        if (!list_empty(&locked) && (!manager.is_connected || host_now() - checked_ns >= CHECK_NS)) {
-            (void)ping();
-            checked_ns = host_now();
+    if (!file->node->locks)
+        return NULL;
+    list_for_each(item, &file->node->locks->held)
+    {
+        struct held *h = held_of(item);
+        if (h->lock.file == file->id && (h->is_lost || !must_be_lost))
+            return h;
+    }
+    return NULL;
+}
+
+static struct claim claim_of(const struct locks *l, const struct held *h)
+{
+    return (struct claim){l->node, h->who, h->lock.first, h->lock.last, h->lock.type, l->term};
+}
+
+/* A range that begins at `first` and ends at `last` or before, and in which the cover is of one type. */
+static struct claim cover_from(const struct locks *l, uint64_t first, uint64_t last)
+{
+    struct claim cover = {l->node, l->who, first, last, FILE_UNLOCKED, l->term};
+    uint64_t covered_last = first;
+    list_for_each(item, &l->held)
+    {
+        const struct held *h = held_of(item);
+        if (h->is_lost || h->lock.last < first)
+            continue;
+        if (h->lock.first > first) {
+            cover.last = smaller(cover.last, h->lock.first - 1);
+        } else {
+            cover.type = h->lock.type; /* only shared locks overlap */
+            covered_last = larger(covered_last, h->lock.last);
         }
-        for (struct locks *l = first_unconfirmed(); l; l = first_unconfirmed()) {
-            l->visitors++;
-            (void)gate_enter(&l->gate);
-            recover(l);
-            gate_leave(&l->gate);
-            leave(l);
-        }
     }
+    if (cover.type != FILE_UNLOCKED)
+        cover.last = smaller(covered_last, last);
+    return cover;
 }
 
-void locks_tick(void)
+static void unsettle(struct locks *l, uint64_t first, uint64_t last)
 {
-    rpc_tick(&manager);
-}
-
-/* ---- requests ---- */
-
-static err_t find_manager(void)
-{
-    static bool is_found, has_thread;
-    while (!is_found) {
-        uint16_t port;
-        client_will_block();
-        client_leave();
-        const err_t err = exchange_port(&lock_program, &port);
-        client_enter();
-        if (err == E_NOT_FOUND)
-            return E_FULL;
-        if (err)
-            TRY(client_pause(&never, SECOND));
-        is_found |= !err;
-    }
-    has_thread = has_thread || host_start_thread(keeping_thread, NULL);
-    return has_thread ? E_OK : E_FULL;
-}
-
-static err_t visit(struct node *node)
-{
-    TRY(find_manager());
-    struct locks *l = node->locks;
-    if (!l) {
-        l = node->locks = malloc(sizeof *l);
-        if (!l)
-            return E_FULL;
-        *l = (struct locks){.node = node_hold(node)};
-        list_init(&l->held);
-        gate_init(&l->gate);
-        list_append(&locked, &l->in_all);
-    }
-    l->visitors++;
-    return E_OK;
+    l->unsettled_first = l->is_unsettled ? smaller(l->unsettled_first, first) : first;
+    l->unsettled_last = l->is_unsettled ? larger(l->unsettled_last, last) : last;
+    l->is_unsettled = true;
 }
 
 /* Takes both allocations over. The second is for a lock that is split. */
@@ -357,76 +169,304 @@ static void record(struct locks *l, struct held *wanted, struct held *spare)
         list_append(&l->held, &wanted->in_node);
 }
 
-/* With the gate. E_BUSY: the server is in its grace period. It may set *rival to the id that is in the way. */
-static err_t try_to_set(struct locks *l, struct held wanted, bool may_be_left, uint32_t *rival)
+/* ---- the arbiter. All of these need the gate. ---- */
+
+static bool is_confirmed(const struct locks *l)
 {
-    bool has_released = false;
-    nlm4_holder holder;
-    recover(l);
-    if (wanted.lock.type == FILE_UNLOCKED && !held_by_owner(l, &wanted.lock))
+    return l->term && l->term == the_mount.arbiter->term();
+}
+
+static void lose(struct locks *l, struct held *h)
+{
+    h->is_lost = true;
+    unsettle(l, h->lock.first, h->lock.last);
+    writes_fence(l->node);
+    host_warn("a lock is lost; reads and writes of its holder now fail");
+}
+
+static err_t confirm(struct locks *l)
+{
+    const uint64_t term = the_mount.arbiter->term();
+    ASSERT(l->gate.is_closed);
+    if (!term)
+        return E_BUSY;
+    if (l->term == term)
         return E_OK;
-    TRY(choose_id(l, &wanted));
-    struct held *copy = malloc(sizeof *copy), *spare = malloc(sizeof *spare);
-    nlmstat4 status = copy && spare ? call_lock(l->node, &wanted, false) : NLM4_DENIED_NOLOCKS;
-    if (status == NLM4_DENIED && may_be_left) {
-        if (find_conflict(l, &wanted, &holder, &has_released) == NLM4_DENIED)
-            *rival = holder.svid;
-        if (has_released)
-            status = call_lock(l->node, &wanted, false);
-    }
-    if (status != NLM4_GRANTED && (wanted.lock.type != FILE_UNLOCKED || status != NLM4_STALE_FH)) {
-        free(copy);
-        free(spare);
-        if (status == NLM4_DENIED_GRACE_PERIOD)
+    list_for_each(item, &l->held)
+    {
+        struct held *h = held_of(item);
+        struct claim claim = claim_of(l, h);
+        claim.term = term;
+        const err_t err = h->is_lost ? E_OK : the_mount.arbiter->confirm(&claim);
+        if (is_postponed(err))
             return E_BUSY;
-        return error_of(status);
+        if (err)
+            lose(l, h);
     }
-    if (list_empty(&l->held))
-        l->connection = manager.connections;
-    *copy = wanted;
-    record(l, copy, spare);
-    if (wanted.lock.type != FILE_UNLOCKED)
-        node_distrust(l->node);
+    l->term = term;
     pthread_cond_broadcast(&l->node->progress);
     return E_OK;
 }
 
-/* Without the gate, since the other client may be asking this one. */
-static bool other_client_releases(const struct opened *file, uint32_t id)
+/* A refusal is final. It means that the file is gone, or that the arbiter never granted the lock. */
+static void settle(struct locks *l)
 {
-    static uint64_t next_ns;
-    if (!id || is_own_id(id) || host_now() < next_ns)
-        return false;
-    client_will_block();
-    client_leave();
-    const bool has_released =
-        host_ask_to_release(id >> OWNER_BITS, id, file->user, file->node->handle, file->node->handle_bytes);
-    client_enter();
-    if (!has_released)
-        next_ns = host_now() + ASK_PAUSE_NS;
-    return has_released;
+    if (!l->is_unsettled || confirm(l))
+        return;
+    while (l->is_unsettled) {
+        const struct claim cover = cover_from(l, l->unsettled_first, l->unsettled_last);
+        if (cover.type != FILE_LOCK_EXCLUSIVE && is_postponed(the_mount.arbiter->set(&cover)))
+            return;
+        l->is_unsettled = cover.last != l->unsettled_last;
+        l->unsettled_first = cover.last + 1;
+    }
 }
 
-/* A server may ignore a release, so each rival is asked about only once in a row. */
-static err_t set_once(const struct opened *file, const struct held *wanted, bool may_be_left)
+/* A shared lock is asked for only where there is no cover, so that an exclusive one stays until it is recorded. */
+static err_t raise_cover(struct locks *l, const struct held *wanted)
 {
-    struct locks *l = file->node->locks;
-    for (uint32_t asked = 0, rival = 0;; asked = rival) {
-        TRY(gate_enter(&l->gate));
-        err_t err = writes_flush(l->node);
-        if (!err)
-            err = try_to_set(l, *wanted, may_be_left, &rival);
-        gate_leave(&l->gate);
-        if (err != E_AGAIN || rival == asked || !other_client_releases(file, rival))
+    const struct claim whole = claim_of(l, wanted);
+    if (whole.type == FILE_LOCK_EXCLUSIVE) {
+        const err_t err = the_mount.arbiter->set(&whole);
+        if (err == E_UNKNOWN)
+            unsettle(l, whole.first, whole.last);
+        return err;
+    }
+    for (struct claim part = whole;; part.first = part.last + 1) {
+        const struct claim cover = cover_from(l, part.first, whole.last);
+        part.last = cover.last;
+        const err_t err = cover.type == FILE_UNLOCKED ? the_mount.arbiter->set(&part) : E_OK;
+        if (cover.type == FILE_LOCK_EXCLUSIVE || err == E_UNKNOWN || (err && part.first != whole.first))
+            unsettle(l, whole.first, part.last);
+        if (err || part.last == whole.last)
             return err;
     }
 }
 
-static err_t set(const struct opened *file, const struct held *wanted, bool waits)
+/* A lock is granted without its note if the cluster cannot store one now. The note then follows later. */
+static void write_note(struct locks *l)
+{
+    static uint64_t next_ns;
+    if (l->is_noted || !the_mount.arbiter->clear_way || host_now() < next_ns)
+        return;
+    l->may_be_noted = true;
+    client_will_block();
+    client_leave();
+    const bool is_noted = host_note_locked(l->node->handle, l->node->handle_bytes, l->user);
+    client_enter();
+    l->is_noted = is_noted;
+    if (!is_noted)
+        next_ns = host_now() + NOTE_RETRY_NS;
+}
+
+static void drop_note(struct locks *l)
+{
+    l->is_noted = false;
+    client_will_block();
+    client_leave();
+    const bool is_dropped = host_drop_note(l->node->handle, l->node->handle_bytes);
+    client_enter();
+    l->may_be_noted = !is_dropped;
+}
+
+/* ---- the threads that look after all files ---- */
+
+static bool has_claims(const struct locks *l)
+{
+    return !list_empty(&l->held) || l->is_unsettled;
+}
+
+static void leave(struct locks *l)
+{
+    if (--l->visitors || has_claims(l) || l->may_be_noted)
+        return;
+    l->node->locks = NULL;
+    node_release(l->node);
+    list_remove(&l->in_all);
+    pthread_cond_destroy(&l->gate.opened);
+    free(l);
+}
+
+/* Blocks. `act` runs with the gate, for each file that `is_due`. */
+static void look_after(bool (*is_due)(const struct locks *), void (*act)(struct locks *))
+{
+    for (struct list *item = locked.next; item != &locked;) {
+        struct locks *l = container_of(item, struct locks, in_all);
+        l->visitors++;
+        if (is_due(l) && !gate_enter(&l->gate)) {
+            if (is_due(l))
+                act(l);
+            gate_leave(&l->gate);
+        }
+        item = item->next;
+        leave(l);
+    }
+}
+
+static bool needs_arbiter(const struct locks *l)
+{
+    return l->is_unsettled || (!list_empty(&l->held) && !is_confirmed(l));
+}
+
+static void confirm_and_settle(struct locks *l)
+{
+    if (!confirm(l))
+        settle(l);
+}
+
+static bool any_file_has_claims(void)
+{
+    list_for_each(item, &locked)
+    {
+        if (has_claims(container_of(item, struct locks, in_all)))
+            return true;
+    }
+    return false;
+}
+
+static void keeping_thread(void *unused)
+{
+    client_enter();
+    for (uint64_t checked_ns = 0;; (void)client_pause(&never, SECOND)) {
+        if (any_file_has_claims() && (!the_mount.arbiter->term() || host_now() - checked_ns >= CHECK_NS)) {
+            the_mount.arbiter->contact();
+            checked_ns = host_now();
+        }
+        look_after(needs_arbiter, confirm_and_settle);
+    }
+}
+
+static bool lacks_note(const struct locks *l)
+{
+    return has_claims(l) && !l->is_noted;
+}
+
+static bool has_needless_note(const struct locks *l)
+{
+    return l->may_be_noted && !has_claims(l);
+}
+
+static bool has_old_note(const struct locks *l)
+{
+    return has_needless_note(l) && host_now() - l->used_ns >= NOTE_KEPT_NS;
+}
+
+/* It is apart from the other, so that a cluster without a quorum delays no reclaim. */
+static void noting_thread(void *unused)
+{
+    client_enter();
+    for (;; (void)client_pause(&never, SECOND)) {
+        look_after(lacks_note, write_note);
+        look_after(has_old_note, drop_note);
+    }
+}
+
+void locks_end(void)
+{
+    look_after(has_needless_note, drop_note);
+}
+
+static err_t visit(struct node *node)
+{
+    static bool has_keeper, has_noter;
+    if (node->attributes.type != NF3REG)
+        return E_FULL;
+    has_keeper = has_keeper || host_start_thread(keeping_thread, NULL);
+    has_noter = has_noter || !the_mount.arbiter->clear_way || host_start_thread(noting_thread, NULL);
+    if (!has_keeper || !has_noter)
+        return E_FULL;
+    struct locks *l = node->locks;
+    if (!l) {
+        l = node->locks = malloc(sizeof *l);
+        if (!l)
+            return E_FULL;
+        *l = (struct locks){.node = node_hold(node)};
+        list_init(&l->held);
+        gate_init(&l->gate);
+        list_append(&locked, &l->in_all);
+    }
+    l->visitors++;
+    l->used_ns = host_now();
+    return E_OK;
+}
+
+/* ---- requests ---- */
+
+/* With the gate. */
+static err_t change(struct locks *l, const struct held *wanted)
+{
+    struct held *copy = malloc(sizeof *copy), *spare = malloc(sizeof *spare);
+    err_t err = copy && spare ? E_OK : E_FULL;
+    if (!err && wanted->lock.type == FILE_UNLOCKED)
+        unsettle(l, wanted->lock.first, wanted->lock.last);
+    else if (!err)
+        err = raise_cover(l, wanted);
+    if (err) {
+        free(copy);
+        free(spare);
+    } else {
+        *copy = *wanted;
+        record(l, copy, spare);
+        pthread_cond_broadcast(&l->node->progress);
+    }
+    settle(l);
+    return err;
+}
+
+/* With the gate. A lock of a file that is being closed must not be in the way. */
+static err_t prepare(struct locks *l)
+{
+    if (l->closers)
+        return E_BUSY;
+    return confirm(l);
+}
+
+/* With the gate. *is_remote_out: the conflict is with another client. */
+static err_t acquire(struct locks *l, const struct opened *file, const struct held *wanted, bool *is_remote_out)
+{
+    *is_remote_out = false;
+    TRY(prepare(l));
+    if (local_conflict(l, &wanted->lock))
+        return E_AGAIN;
+    l->who = file->who;
+    l->user = file->user;
+    write_note(l);
+    *is_remote_out = true;
+    TRY(change(l, wanted));
+    node_distrust(l->node);
+    return E_OK;
+}
+
+static err_t acquire_once(const struct opened *file, const struct held *wanted, bool waits, bool may_be_left)
+{
+    struct locks *l = file->node->locks;
+    for (;;) {
+        bool is_remote;
+        TRY(the_mount.arbiter->await(waits));
+        if (!list_empty(&l->held) && !is_confirmed(l)) {
+            TRY(gate_enter(&l->gate));
+            const err_t err = confirm(l);
+            gate_leave(&l->gate);
+            TRY(err);
+        }
+        if (!local_conflict(l, &wanted->lock))
+            TRY(writes_flush(l->node));
+        TRY(gate_enter(&l->gate));
+        const err_t err = acquire(l, file, wanted, &is_remote);
+        gate_leave(&l->gate);
+        const struct claim claim = claim_of(l, wanted);
+        if (err != E_AGAIN || !is_remote || !may_be_left || !the_mount.arbiter->clear_way ||
+            !the_mount.arbiter->clear_way(&claim, file->user))
+            return err;
+        may_be_left = false;
+    }
+}
+
+static err_t acquire_or_wait(const struct opened *file, const struct held *wanted, bool waits)
 {
     for (uint64_t pause = FIRST_PAUSE_NS;; pause = smaller(2 * pause, SECOND)) {
-        err_t err = set_once(file, wanted, pause == FIRST_PAUSE_NS || pause == SECOND);
-        if (err != E_BUSY && (err != E_AGAIN || !waits))
+        err_t err = acquire_once(file, wanted, waits, !waits || pause == FIRST_PAUSE_NS || pause == SECOND);
+        if (!is_postponed(err) && (err != E_AGAIN || !waits))
             return err;
         if (err == E_AGAIN && waiters >= WAITERS_MAX)
             return E_FULL;
@@ -437,10 +477,21 @@ static err_t set(const struct opened *file, const struct held *wanted, bool wait
     }
 }
 
+static err_t release(struct locks *l, const struct held *wanted)
+{
+    TRY(writes_flush(l->node));
+    TRY(gate_enter(&l->gate));
+    const err_t err = change(l, wanted);
+    gate_leave(&l->gate);
+    return err;
+}
+
 static struct held held_for(const struct opened *file, struct vfs_lock lock)
 {
     lock.server = vfs_lock_is_open_files(lock.owner) ? 0 : file->user; /* a process id is only the caller's word */
     lock.file = file->id;
+    if (lock.last >= INT64_MAX)
+        lock.last = UINT64_MAX; /* to the server, both are the end of the file */
     return (struct held){.lock = lock, .who = file->who};
 }
 
@@ -448,94 +499,75 @@ err_t locks_set(struct opened *file, struct vfs_lock lock, bool waits)
 {
     const struct held wanted = held_for(file, lock);
     struct node *node = file->node;
-    if (lock.type == FILE_UNLOCKED && (!node->locks || !held_by_owner(node->locks, &wanted.lock)))
+    if (lock.type == FILE_UNLOCKED && (!node->locks || !owner_holds_part(node->locks, &wanted.lock)))
         return E_OK;
-    if (node->attributes.type != NF3REG)
-        return E_FULL;
     TRY(visit(node));
-    const err_t err = set(file, &wanted, waits);
+    err_t err;
+    if (lock.type == FILE_UNLOCKED)
+        err = release(node->locks, &wanted);
+    else
+        err = acquire_or_wait(file, &wanted, waits);
     leave(node->locks);
     return err;
 }
 
-static err_t test(struct locks *l, struct held wanted, struct vfs_lock *conflict)
+/* With the gate. */
+static err_t find_conflict(struct locks *l, const struct held *wanted, struct vfs_lock *conflict_out)
 {
-    nlm4_holder holder;
-    recover(l);
-    TRY(choose_id(l, &wanted));
-    const nlmstat4 status = find_conflict(l, &wanted, &holder, &(bool){false});
-    if (status != NLM4_DENIED) {
-        conflict->type = FILE_UNLOCKED;
-        if (status == NLM4_DENIED_GRACE_PERIOD)
-            return E_BUSY;
-        return error_of(status);
-    }
-    const struct held *local = held_with_id(l, holder.svid);
-    *conflict = (struct vfs_lock){.owner = local ? local->lock.owner : 0,
-                                  .first = holder.l_offset,
-                                  .last = holder.l_len ? holder.l_offset + holder.l_len - 1 : UINT64_MAX,
-                                  .type = holder.exclusive ? FILE_LOCK_EXCLUSIVE : FILE_LOCK_SHARED};
+    TRY(prepare(l));
+    const struct claim claim = claim_of(l, wanted);
+    const struct vfs_lock *local = local_conflict(l, &wanted->lock);
+    if (!local)
+        return the_mount.arbiter->test(&claim, conflict_out);
+    *conflict_out = *local;
     return E_OK;
+}
+
+static err_t test(struct locks *l, const struct held *wanted, struct vfs_lock *conflict_out)
+{
+    for (;;) {
+        TRY(the_mount.arbiter->await(false));
+        TRY(gate_enter(&l->gate));
+        const err_t err = find_conflict(l, wanted, conflict_out);
+        gate_leave(&l->gate);
+        if (!is_postponed(err))
+            return err;
+        TRY(client_pause(&l->node->progress, SECOND));
+    }
 }
 
 err_t locks_test(struct opened *file, struct vfs_lock *lock)
 {
     const struct held wanted = held_for(file, *lock);
-    TRY(file->node->attributes.type == NF3REG ? visit(file->node) : E_FULL);
+    TRY(visit(file->node));
+    const err_t err = test(file->node->locks, &wanted, lock);
+    leave(file->node->locks);
+    return err;
+}
+
+void locks_close(struct opened *file)
+{
     struct locks *l = file->node->locks;
-    err_t err;
-    for (err = gate_enter(&l->gate); !err; err = gate_enter(&l->gate)) {
-        err = test(l, wanted, lock);
-        gate_leave(&l->gate);
-        if (err != E_BUSY)
-            break;
-        err = client_pause(&never, SECOND);
-        if (err)
-            break;
+    if (!held_through(file, false))
+        return;
+    l->visitors++;
+    l->closers++;
+    (void)writes_flush(l->node);
+    (void)gate_enter(&l->gate);
+    for (struct held *h = held_through(file, false); h; h = held_through(file, false)) {
+        unsettle(l, h->lock.first, h->lock.last);
+        list_remove(&h->in_node);
+        free(h);
     }
-    leave(l);
-    return err;
-}
-
-static err_t release_unless_held(struct locks *l, const struct identity *who, uint32_t id)
-{
-    TRY(gate_enter(&l->gate));
-    err_t err = E_BUSY;
-    if (!held_with_id(l, id))
-        err = error_of(release_left(l, who, id));
+    l->closers--;
+    l->used_ns = host_now();
+    pthread_cond_broadcast(&l->node->progress);
+    settle(l);
     gate_leave(&l->gate);
-    return err;
+    leave(l);
 }
 
-err_t locks_release_left(const nfs_fh3 *handle, const struct identity *who, uint32_t owner)
-{
-    SCOPED_CALL call = NULL;
-    GETATTR3res result;
-    if (!is_own_id(owner))
-        return E_NOT_FOUND;
-    const struct call_text text = {.procedure = &nfs_GETATTR, .arguments = &(GETATTR3args){*handle}, .who = who};
-    TRY(rpc_call(&the_mount.link, &text, &call, &result));
-    TRY(error_of_status(result.status));
-    struct node *node = node_find(handle, &result.GETATTR3res_u.resok.obj_attributes, call->number);
-    err_t err = E_NO_MEMORY;
-    if (node)
-        err = visit(node);
-    if (!err) {
-        err = release_unless_held(node->locks, who, owner);
-        leave(node->locks);
-    }
-    node_release(node);
-    return err;
-}
-
-static struct held *held_through(const struct opened *file, bool must_be_lost)
-{
-    if (!file->node->locks)
-        return NULL;
-    list_for_each(item, &file->node->locks->held) if (held_of(item)->lock.file == file->id &&
-                                                      (held_of(item)->is_lost || !must_be_lost)) return held_of(item);
-    return NULL;
-}
+/* ---- holders ---- */
 
 bool locks_are_held(const struct opened *file)
 {
@@ -547,41 +579,95 @@ bool locks_are_lost(const struct opened *file)
     return held_through(file, true) != NULL;
 }
 
+bool locks_are_in_doubt(const struct node *node)
+{
+    return node->locks && !list_empty(&node->locks->held) && !is_confirmed(node->locks);
+}
+
+/* A lock manager that is gone may be about to return, so a holder waits even then. */
+static err_t await_confirmation(struct locks *l)
+{
+    while (locks_are_in_doubt(l->node)) {
+        if (the_mount.arbiter->await(true) == E_INTERRUPTED)
+            return E_INTERRUPTED;
+        TRY(gate_enter(&l->gate));
+        const err_t err = confirm(l);
+        gate_leave(&l->gate);
+        if (err)
+            TRY(client_pause(&l->node->progress, SECOND));
+    }
+    return E_OK;
+}
+
 err_t locks_check(const struct opened *file)
 {
     struct locks *l = file->node->locks;
-    err_t err = E_OK;
-    if (held_through(file, false) && (!is_connected() || l->connection != manager.connections || l->is_recovering)) {
-        l->visitors++;
-        if (ping() == E_INTERRUPTED || gate_enter(&l->gate)) {
-            err = E_INTERRUPTED;
-        } else {
-            recover(l);
-            gate_leave(&l->gate);
-        }
-        leave(l);
-    }
+    if (!held_through(file, false))
+        return E_OK;
+    l->visitors++;
+    const err_t err = await_confirmation(l);
+    leave(l);
     return !err && locks_are_lost(file) ? E_IO : err;
 }
 
-/* A lock that the server does not release is forgotten, and rule 5 applies to it. */
-void locks_close(struct opened *file)
+/* ---- locks that an earlier client has left ---- */
+
+static err_t visit_handle(const nfs_fh3 *handle, const struct identity *who, struct locks **locks_out)
 {
-    struct locks *l = file->node->locks;
-    if (!held_through(file, false))
-        return;
-    l->visitors++;
-    (void)gate_enter(&l->gate);
-    (void)writes_flush(l->node);
-    for (struct held *h = held_through(file, false); h; h = held_through(file, false)) {
-        struct held unlock = *h;
-        unlock.lock.type = FILE_UNLOCKED;
-        while (call_lock(l->node, &unlock, false) == NLM4_DENIED_GRACE_PERIOD)
-            (void)client_pause(&never, SECOND);
-        list_remove(&h->in_node);
-        free(h);
+    SCOPED_CALL call = NULL;
+    GETATTR3res result;
+    const struct call_text text = {.procedure = &nfs_GETATTR, .arguments = &(GETATTR3args){*handle}, .who = who};
+    TRY(rpc_call(&the_mount.link, &text, &call, &result));
+    TRY(error_of_status(result.status));
+    struct node *node = node_find(handle, &result.GETATTR3res_u.resok.obj_attributes, call->number);
+    if (!node)
+        return E_NO_MEMORY;
+    const err_t err = visit(node);
+    *locks_out = node->locks;
+    node_release(node);
+    return err;
+}
+
+static err_t settle_whole(struct locks *l, const struct identity *who, uint32_t user)
+{
+    TRY(gate_enter(&l->gate));
+    if (!has_claims(l)) {
+        l->who = who;
+        l->user = user;
     }
-    pthread_cond_broadcast(&l->node->progress);
+    unsettle(l, 0, UINT64_MAX);
+    l->may_be_noted = true;
+    settle(l);
     gate_leave(&l->gate);
+    return E_OK;
+}
+
+err_t locks_adopt(const nfs_fh3 *handle, const struct identity *who, uint32_t user)
+{
+    struct locks *l;
+    TRY(visit_handle(handle, who, &l));
+    const err_t err = settle_whole(l, who, user);
     leave(l);
+    return err;
+}
+
+static err_t release_unless_held(struct locks *l, const struct identity *who, uint32_t user, uint32_t owner)
+{
+    TRY(lock_manager.await(false));
+    if (owner != the_mount.lock_id)
+        return lock_manager_release(&(struct claim){.node = l->node, .who = who}, owner);
+    if (!list_empty(&l->held))
+        return E_BUSY;
+    return settle_whole(l, who, user);
+}
+
+err_t locks_release_left(const nfs_fh3 *handle, const struct identity *who, uint32_t user, uint32_t owner)
+{
+    struct locks *l;
+    if (!lock_id_is_own(owner) || the_mount.arbiter != &lock_manager)
+        return E_NOT_FOUND;
+    TRY(visit_handle(handle, who, &l));
+    const err_t err = release_unless_held(l, who, user, owner);
+    leave(l);
+    return err;
 }

@@ -4,6 +4,7 @@
 #include <base/compare.h>
 #include <stdio.h>
 
+#include "arbiter.h"
 #include "contents.h"
 #include "host.h"
 #include "names.h"
@@ -212,5 +213,5 @@ void mount_tick(void)
     rpc_tick(&the_mount.link);
     appends_tick();
     writes_tick();
-    locks_tick();
+    lock_manager_tick();
 }

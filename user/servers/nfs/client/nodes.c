@@ -122,6 +122,22 @@ void node_changed(struct node *node, const wcc_data *change, const struct call *
     store(node, after);
 }
 
+void node_written(struct node *node, const wcc_data *change, const struct call *call)
+{
+    const fattr3 *after = &change->after.post_op_attr_u.attributes;
+    the_mount.omits_attributes |= change->before.attributes_follow != TRUE;
+    if (change->before.attributes_follow == TRUE || change->after.attributes_follow != TRUE ||
+        !is_same_file(&node->attributes, after) || after->size > node->bytes) {
+        node_changed(node, change, call);
+        return;
+    }
+    node->changes++;
+    if (!is_overtaken(node, after, call->number))
+        store(node, after);
+    else
+        node->heard_number = rpc_next_number;
+}
+
 uint32_t kind_of_type(ftype3 type)
 {
     switch (type) {

@@ -5,7 +5,10 @@
  *    cached pages or names.
  * 3. Replies can overtake each other. Attributes are ignored if they are older than those of a concurrent call.
  * 4. The server decides every permission. All users share the caches, but each needs the server's own answer (ACCESS)
- *    to use them. */
+ *    to use them.
+ * 5. Linux's server does not tell a file's attributes from before a WRITE or COMMIT. As on Linux, the change then
+ * counts as this client's, unless the file has grown by more. The attributes are fetched before each run of writes to a
+ * file with cached pages, so only another client's change during that run can go unnoticed. */
 #pragma once
 
 #include <abi/file.h>
@@ -77,12 +80,14 @@ struct limits {
 struct mount {
     const char *host, *export;
     uint32_t device;
-    uint32_t lock_prefix; /* of its owners' ids; no other client of the cluster has it */
+    const struct arbiter *arbiter;
+    uint32_t lock_id; /* at the server. No other client of the cluster has its bits above LOCK_ID_BITS */
     struct limits limits;
     /* Known once it is mounted: */
     struct node *root;
     uint32_t read_bytes, write_bytes, listing_bytes;
     uint64_t file_bytes_max;
+    bool omits_attributes; /* see rule 5 */
     struct link link;
     uint64_t expired_ns; /* older attributes must be fetched again */
 };
@@ -138,6 +143,8 @@ err_t node_result(struct node *node, struct call *call, void *result_out);
 /* Take the attributes of a reply: to a call that has changed nothing, and to one that may have changed the node. */
 void node_observe(struct node *node, const post_op_attr *attributes, const struct call *call);
 void node_changed(struct node *node, const wcc_data *change, const struct call *call);
+/* The same for a WRITE or COMMIT, by rule 5. */
+void node_written(struct node *node, const wcc_data *change, const struct call *call);
 void node_set_bytes(struct node *node, uint64_t bytes);
 /* Its attributes and contents must be fetched again. */
 void node_distrust(struct node *node);

@@ -75,6 +75,9 @@ static bool is_put_off(struct call *call)
 static void deliver(struct call *call)
 {
     call->err = message_decode_header(&call->zdr);
+    if (call->link->is_soft && call->err == E_AGAIN)
+        call->err = E_NOT_FOUND;
+    call->link->is_answered = call->err != E_NOT_FOUND;
     if (is_put_off(call)) {
         free(call->reply);
         call->reply = NULL;
@@ -183,6 +186,22 @@ static void finish_sending(struct link *link)
         deliver(call);
 }
 
+/* Ends the queued calls of a soft link that began before this number. */
+static void give_up(struct link *link, uint64_t number, err_t err)
+{
+    list_for_each_safe(item, &link->queued)
+    {
+        struct call *call = container_of(item, struct call, in_link);
+        if (call->number >= number)
+            continue;
+        ASSERT(!call->done);
+        list_remove(item);
+        call->err = err;
+        call->is_answered = true;
+        pthread_cond_signal(&call->answered);
+    }
+}
+
 static void disconnect(struct link *link)
 {
     close(link->socket);
@@ -192,22 +211,29 @@ static void disconnect(struct link *link)
         list_remove(&call->in_link);
         enqueue(call, true);
     }
+    if (link->is_soft)
+        give_up(link, rpc_next_number, link->is_answered ? E_UNKNOWN : E_UNREACHABLE);
 }
 
 static void try_to_connect(struct link *link)
 {
-    uint16_t port;
+    const uint64_t number = rpc_next_number;
+    uint16_t port = 0;
     client_leave();
     const err_t err = exchange_port(link->program, &port);
     const int socket = err ? -1 : host_connect(port, &link->source_port);
     client_enter();
     link->connect_at_ns = host_now() + RETRY_NS;
+    link->port = port;
+    if (socket < 0 && link->is_soft)
+        give_up(link, number, err == E_NOT_FOUND ? err : E_UNREACHABLE);
     if (socket < 0) {
         report(link, err == E_NOT_FOUND ? "runs no NFS version 3 server" : "does not answer");
         return;
     }
     link->socket = socket;
     link->connections++;
+    link->is_answered = false;
     link->is_connected = link->is_receiving = true;
     pthread_cond_signal(&link->has_socket);
 }
@@ -309,8 +335,10 @@ void rpc_tick(struct link *link)
         return;
     const struct call *oldest = container_of(link->sent.next, struct call, in_link);
     const uint64_t now = host_now();
-    if (now - larger(oldest->since_ns, link->heard_ns) >= SILENCE_NS)
+    const bool is_silent = now - larger(oldest->since_ns, link->heard_ns) >= SILENCE_NS;
+    if (is_silent)
         report(link, "does not answer");
-    if (now - oldest->since_ns >= PATIENCE_NS * smaller(oldest->attempts, ATTEMPTS_COUNTED))
+    if ((is_silent && link->is_soft) ||
+        now - oldest->since_ns >= PATIENCE_NS * smaller(oldest->attempts, ATTEMPTS_COUNTED))
         break_connection(link);
 }

@@ -5,7 +5,11 @@
  *    free. The server can so recognise a call that it has carried out already.
  * 3. A connection on which a call gets no reply for a minute counts as lost. Each further attempt gets more time.
  * 4. A call that the server has put off (NFS3ERR_JUKEBOX) was not carried out, and is repeated under a new xid.
- * 5. Calls without data overtake those with data that are still queued. */
+ * 5. Calls without data overtake those with data that are still queued.
+ *
+ * On a *soft* link, rules 1 to 4 do not apply. A connection counts as lost after 10 s of silence, and its calls then
+ * end with E_UNKNOWN. They end with E_UNREACHABLE if a new connection fails or is never answered, and with E_NOT_FOUND
+ * if the host does not run the program. */
 #pragma once
 
 #include <base/list.h>
@@ -17,6 +21,8 @@
 struct link {
     const struct program *program;
     void (*changed)(const char *problem); /* NULL: it answers again. May be NULL */
+    bool is_soft;
+    uint16_t port; /* at which the host last had the program, or 0 */
     /* The rest is private, and starts as zero. */
     struct list queued, queued_data, sent, put_off;
     struct call *sending; /* the sender thread is reading it, without the mutex */
@@ -25,7 +31,7 @@ struct link {
     uint16_t source_port;
     uint32_t threads;
     uint64_t connections, connect_at_ns, heard_ns;
-    bool is_connected, is_broken, is_receiving, has_problem;
+    bool is_connected, is_broken, is_receiving, is_answered, has_problem;
 };
 
 struct call {

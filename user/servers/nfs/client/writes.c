@@ -8,7 +8,8 @@
  * 3. A file's extents are sorted and never overlap, so the order of their calls does not matter. None crosses a
  *    multiple of the server's WRITE size. The bytes of a SENDING one do not change.
  * 4. A file's extents are one user's. Another user's write waits until they have ended.
- * 5. A writer waits while the extents of all files fill their limit. */
+ * 5. A writer waits while the extents of all files fill their limit.
+ * 6. No extent is sent while a lock on its file is in doubt, and none that is older than the loss of one. */
 #include <base/compare.h>
 #include <stdlib.h>
 #include <string.h>
@@ -29,6 +30,7 @@ struct extent {
     uint32_t bytes, capacity;
     enum state state;
     bool must_be_stable; /* a server that restarts again and again would never confirm a COMMIT */
+    bool is_fenced;      /* by rule 6 */
     writeverf3 verifier;
     char *data;
 };
@@ -150,7 +152,7 @@ static void send_extent(struct extent *e, bool is_stable)
     text.data = e->data;
     text.data_bytes = e->bytes;
     ASSERT(e->state == DIRTY && e->bytes);
-    if (rpc_start(&the_mount.link, &text, on_written, e))
+    if (!locks_are_in_doubt(node) && rpc_start(&the_mount.link, &text, on_written, e))
         set_state(e, SENDING);
 }
 
@@ -213,10 +215,10 @@ static void on_written(struct call *call)
     WRITE3res result;
     const WRITE3resok *ok = &result.WRITE3res_u.resok;
     err_t err = node_result(w->node, call, &result);
-    if (!err && (!ok->count || ok->count > e->bytes))
+    if (!err && (!ok->count || ok->count > e->bytes || (e->is_fenced && ok->count < e->bytes)))
         err = E_IO;
     if (!err)
-        node_changed(w->node, &ok->file_wcc, call);
+        node_written(w->node, &ok->file_wcc, call);
     if (!err && ok->count < e->bytes && !split(e, ok->count)) {
         set_state(e, DIRTY);
     } else if (err || ok->committed == FILE_SYNC) {
@@ -235,7 +237,7 @@ static void on_committed(struct call *call)
     const COMMIT3resok *ok = &result.COMMIT3res_u.resok;
     const err_t err = node_result(w->node, call, &result);
     if (!err)
-        node_changed(w->node, &ok->file_wcc, call);
+        node_written(w->node, &ok->file_wcc, call);
     w->is_committing = false;
     list_for_each_safe(item, &w->extents)
     {
@@ -244,6 +246,8 @@ static void on_committed(struct call *call)
             continue;
         if (err || !memcmp(e->verifier, ok->verf, sizeof e->verifier)) {
             retire(e, err);
+        } else if (e->is_fenced) {
+            retire(e, E_IO);
         } else {
             e->must_be_stable = w->wants_commit = true;
             set_state(e, DIRTY);
@@ -263,6 +267,21 @@ void writes_hurry(struct node *node)
     w->wants_commit = true;
     w->hurried_ns = host_now();
     commit_if_due(w);
+}
+
+void writes_fence(struct node *node)
+{
+    struct writes *w = node->writes;
+    if (!w)
+        return;
+    list_for_each_safe(item, &w->extents)
+    {
+        struct extent *e = extent_of(item);
+        e->is_fenced = true;
+        if (e->state == DIRTY)
+            retire(e, E_IO);
+    }
+    advance(w);
 }
 
 static void hurry_older_than(uint64_t ns)
@@ -439,6 +458,8 @@ err_t writes_add(struct node *node, const struct identity *who, uint64_t offset,
                  uint32_t *count_out)
 {
     *count_out = 0;
+    if (the_mount.omits_attributes && node->pages && !node->writes)
+        TRY(node_fetch_attributes(node, who)); /* nodes.h, rule 5 */
     const err_t err = add(node, who, offset, from, bytes, false, count_out);
     return *count_out ? E_OK : err;
 }

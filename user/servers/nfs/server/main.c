@@ -104,7 +104,9 @@ static err_t serve_state(struct request *r, const struct net_mounts_state_in *in
     w->deadline = host_now() + PROBE_NS;
     if (in->probe)
         mount_probe();
-    *out = (struct net_mounts_state_out){state, strcpy(w->scratch, state_reason), (uint32_t)strlen(state_reason)};
+    const char *lock_problem = in->probe && state == NET_MOUNT_UP ? the_mount.arbiter->problem() : NULL;
+    const char *reason = lock_problem && state == NET_MOUNT_UP ? lock_problem : state_reason;
+    *out = (struct net_mounts_state_out){state, strcpy(w->scratch, reason), (uint32_t)strlen(reason)};
     return E_OK;
 }
 
@@ -247,6 +249,7 @@ static void on_removed(void)
     mappings_flush();
     (void)writes_commit_all();
     opened_end_all();
+    locks_end();
     _exit(0);
 }
 
@@ -255,21 +258,26 @@ static uint64_t share_of_memory(uint64_t divisor, uint64_t least, uint64_t most)
     return larger(smaller(node_memory_bytes / divisor, most), least);
 }
 
-static void configure(void)
+/* Returns the node's number. */
+static uint32_t configure(void)
 {
     struct system_info machine = {0};
-    const uint32_t node = peers_own_node();
+    uint32_t node;
+    const uint32_t lock_id = peers_lock_id(the_record->number, &node);
     os_control(os_startup_handle(STARTUP_SYSTEM), OP_SYSTEM_INFO, (uint64_t)&machine, 0, 0, 0);
     node_memory_bytes = machine.usable_bytes;
     snprintf(mount_path, sizeof mount_path, NET_DIRECTORY "/%s", the_record->name);
     snprintf(machine_name, sizeof machine_name, "shoal-node%u", (unsigned)node);
-    the_mount = (struct mount){.host = the_record->host,
-                               .export = the_record->export,
-                               .device = mount_device(the_record),
-                               .lock_prefix = peers_lock_prefix(node, the_record->number),
-                               .limits = {.unwritten_bytes = share_of_memory(32, 4u << 20, 256u << 20),
-                                          .names = (uint32_t)share_of_memory(32u << 10, 2048, 1u << 20),
-                                          .cached_files = (uint32_t)share_of_memory(128u << 10, 512, 16384)}};
+    the_mount =
+        (struct mount){.host = the_record->host,
+                       .export = the_record->export,
+                       .device = mount_device(the_record),
+                       .arbiter = the_record->flags & NET_MOUNT_CLUSTER_LOCKS ? &cluster_arbiter : &lock_manager,
+                       .lock_id = lock_id,
+                       .limits = {.unwritten_bytes = share_of_memory(32, 4u << 20, 256u << 20),
+                                  .names = (uint32_t)share_of_memory(32u << 10, 2048, 1u << 20),
+                                  .cached_files = (uint32_t)share_of_memory(128u << 10, 512, 16384)}};
+    return node;
 }
 
 int main(int argc, char **argv)
@@ -279,11 +287,11 @@ int main(int argc, char **argv)
         os_panic("nfs: the supervisor starts this program; see `mount add`");
     client_enter();
     the_record = mount_client_begin(argv[1], on_removed);
-    configure();
+    const uint32_t node = configure();
     (void)watches_load();               /* those of an earlier client */
     mallopt(M_TRIM_THRESHOLD, 4 << 20); /* the buffers of reads and writes come and go constantly */
     if (os_create(os_budget(), OBJECT_ENDPOINT, 0, 0, 0, &server_endpoint) || !mount_start() ||
-        !host_start_thread(worker_thread, &first) || mount_client_publish(server_endpoint))
+        !lock_notes_start(node) || !host_start_thread(worker_thread, &first) || mount_client_publish(server_endpoint))
         os_panic("nfs: cannot start");
     for (;;) {
         client_leave();

@@ -14,12 +14,13 @@
 
 #include "server.h"
 
-#define LOCK_PREFIX_START (1u << 18) /* so that the owners' ids lie above the process ids of other clients */
-#define RETRY_US          250000u
-#define WARN_AFTER_TRIES  8u
-#define FIND_MS           1000u /* the other node may be down */
-#define RELEASE_MS        5000u /* its client may have to start and mount */
-#define START_PAUSE_US    20000u
+#define LOCK_PREFIX_START  (1u << 18) /* so that the owners' ids lie above the process ids of other clients */
+#define RETRY_US           250000u
+#define WARN_AFTER_TRIES   8u
+#define FIND_MS            1000u /* the other node may be down */
+#define RELEASE_MS         5000u /* its client may have to start and mount */
+#define TABLES_PERCENT_MAX 75u
+#define START_PAUSE_US     20000u
 
 /* ---- appends ---- */
 
@@ -28,16 +29,25 @@ static uint64_t hardware_clock_s(void)
     return os_syscall(SYS_clock, CLOCK_ID_HARDWARE_S, 0, 0, 0, 0, 0).value;
 }
 
+void peers_note_time(struct end_lock *lock)
+{
+    lock->asked_hardware_s = hardware_clock_s();
+    lock->asked_ns = host_now();
+}
+
+err_t peers_lock(struct end_lock *lock, uint64_t deadline)
+{
+    peers_note_time(lock);
+    return cluster_lock(os_startup_handle(STARTUP_CLUSTER), deadline, CLUSTER_EXCLUSIVE | CLUSTER_FOR_CLIENTS, false, 0,
+                        0, 0, lock->name, "", 0, &lock->fence, &lock->handle);
+}
+
 /* The name leaves the mount out, since two mounts can have the same file. */
 void host_lock_end(uint64_t fsid, uint64_t fileid, struct end_lock *lock_out)
 {
     snprintf(lock_out->name, sizeof lock_out->name, ".shoal/nfs/append/%" PRIx64 ".%" PRIx64, fsid, fileid);
     for (uint32_t tries = 1;; tries++) {
-        lock_out->asked_hardware_s = hardware_clock_s();
-        lock_out->asked_ns = host_now();
-        const err_t err =
-            cluster_lock(os_startup_handle(STARTUP_CLUSTER), DEADLINE_NEVER, CLUSTER_EXCLUSIVE | CLUSTER_FOR_CLIENTS,
-                         false, 0, 0, 0, lock_out->name, "", 0, &lock_out->fence, &lock_out->handle);
+        const err_t err = peers_lock(lock_out, DEADLINE_NEVER);
         if (!err)
             return;
         if (tries == WARN_AFTER_TRIES)
@@ -71,24 +81,42 @@ bool host_unlock_end(const struct end_lock *lock)
     return !err;
 }
 
-/* ---- locks that an earlier client has left ---- */
+/* ---- locks ---- */
 
-/* The id of a process that the supervisor has started names no node. */
-uint32_t peers_own_node(void)
+/* Two clients with one prefix would be one owner to the server, if they are behind one address. */
+static uint32_t lock_prefix(uint32_t node, uint32_t mount_number)
+{
+    ASSERT(node && mount_number < NET_MOUNTS_MAX);
+    return LOCK_PREFIX_START + node * NET_MOUNTS_MAX + mount_number;
+}
+
+/* The id of a process that the supervisor has started names no node. The id's last bits tell clusters apart. */
+uint32_t peers_lock_id(uint32_t mount_number, uint32_t *node_out)
 {
     struct cluster_status status;
     uint32_t bytes;
     while (cluster_status(os_startup_handle(STARTUP_CLUSTER), DEADLINE_NEVER, &status, sizeof status, &bytes) ||
            !status.node)
         usleep(RETRY_US);
-    return status.node;
+    *node_out = status.node;
+    return lock_prefix(status.node, mount_number) << LOCK_ID_BITS |
+           (uint32_t)(status.cluster_id[0] % (1u << LOCK_ID_BITS));
 }
 
-/* Two clients with one prefix would take each other's locks for left ones, and release them. */
-uint32_t peers_lock_prefix(uint32_t node, uint32_t mount_number)
+bool peers_may_add_key(void)
 {
-    ASSERT(node && mount_number < NET_MOUNTS_MAX);
-    return LOCK_PREFIX_START + node * NET_MOUNTS_MAX + mount_number;
+    struct cluster_status status;
+    uint32_t bytes;
+    return !cluster_status(os_startup_handle(STARTUP_CLUSTER), DEADLINE_NEVER, &status, sizeof status, &bytes) &&
+           status.tables_used_percent < TABLES_PERCENT_MAX;
+}
+
+char *peers_handle_digits(const void *handle, uint32_t handle_bytes, char digits_out[HANDLE_DIGITS_BYTES])
+{
+    digits_out[0] = 0;
+    for (size_t i = 0; i < handle_bytes; i++)
+        snprintf(digits_out + 2 * i, sizeof "ff", "%02x", ((const uint8_t *)handle)[i]);
+    return digits_out;
 }
 
 static err_t find_client(uint32_t node, uint32_t number, uint64_t deadline, handle_t *client_out)
@@ -112,8 +140,7 @@ bool host_ask_to_release(uint32_t prefix, uint32_t owner, uint32_t user, const v
     const uint64_t deadline = os_deadline_ms(RELEASE_MS);
     const uint32_t index = prefix - LOCK_PREFIX_START;
     handle_t client;
-    if (prefix < peers_lock_prefix(1, 0) ||
-        find_client(index / NET_MOUNTS_MAX, index % NET_MOUNTS_MAX, deadline, &client))
+    if (prefix < lock_prefix(1, 0) || find_client(index / NET_MOUNTS_MAX, index % NET_MOUNTS_MAX, deadline, &client))
         return false;
     const err_t err = net_mounts_release_lock(client, deadline, owner, user, handle, handle_bytes);
     os_handle_close(client);
@@ -128,5 +155,5 @@ err_t serve_release_lock(struct request *r, const struct net_mounts_release_lock
         return E_ACCESS;
     TRY(mount_await());
     TRY(site_identity(in->user, &who));
-    return locks_release_left(&(nfs_fh3){{in->file_length, (char *)in->file}}, who, in->owner);
+    return locks_release_left(&(nfs_fh3){{in->file_length, (char *)in->file}}, who, in->user, in->owner);
 }

@@ -12,6 +12,7 @@
 #include <vfs/serve.h>
 
 #include "client/acls.h"
+#include "client/arbiter.h"
 #include "client/host.h"
 #include "client/paths.h"
 
@@ -41,10 +42,23 @@ extern char mount_path[sizeof NET_DIRECTORY + NET_MOUNT_NAME_MAX + 1];
 err_t site_identity(uint32_t user, const struct identity **who_out);
 
 /* peers.c */
-uint32_t peers_own_node(void); /* blocks until the node has a number */
-uint32_t peers_lock_prefix(uint32_t node, uint32_t mount_number);
+#define HANDLE_DIGITS_BYTES (2 * NFS3_FHSIZE + 1)
+/* Blocks until the node has a number. Returns the_mount.lock_id. */
+uint32_t peers_lock_id(uint32_t mount_number, uint32_t *node_out);
+/* Blocks. Takes the cluster's lock with the name in `lock`. */
+err_t peers_lock(struct end_lock *lock, uint64_t deadline);
+/* Whether the cluster's tables can spare a key for a locked file. Programs must not take their last part. */
+bool peers_may_add_key(void);
+void peers_note_time(struct end_lock *lock); /* before the cluster is asked about it */
+char *peers_handle_digits(const void *handle, uint32_t handle_bytes, char digits_out[HANDLE_DIGITS_BYTES]);
 err_t serve_release_lock(struct request *r, const struct net_mounts_release_lock_in *in,
                          struct net_mounts_release_lock_out *out);
+
+/* lock_notes.c. Begins to release the locks of this mount's earlier clients on the node. False without memory. */
+bool lock_notes_start(uint32_t node);
+
+/* cluster_locks.c */
+extern const struct arbiter cluster_arbiter;
 
 /* serve_paths.c, serve_files.c */
 extern const struct names_server path_handlers;

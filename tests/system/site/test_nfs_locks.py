@@ -1,0 +1,145 @@
+"""Locks on NFS after the faults of nodes, connections and the server. tests/host/nfs/test_locks.c has the rules."""
+import pytest
+from linux_nfs_server import LOCK_PORT
+from nfs_server import Lock
+from nfs_site import HOST, cluster_with_server, needs_root
+
+pytestmark = needs_root
+WHOLE = (0, None)
+
+
+@pytest.fixture(scope="module", params=["ganesha", "nat"])
+def site(request):
+    with cluster_with_server("test_nfs_locks", 3, request.param, mem=256) as (shell, server):
+        shell.all_ready()
+        shell(f"access site set root 0 0 --allow-root && mount add open {HOST}:/open &&"
+              f"mount add own {HOST}:/open --cluster-locks")
+        shell.until(lambda: all("own" in shell("ls /net", node) for node in (2, 3)), "all nodes have the mounts")
+        yield shell, server
+
+
+@pytest.fixture
+def sh(site):
+    return site[0]
+
+
+@pytest.fixture
+def server(site):
+    return site[1]
+
+
+@pytest.fixture
+def linux(server):
+    if not hasattr(server, "end_grace"):
+        pytest.skip("only Linux's server can be made to do this")
+    return server
+
+
+class Holder:
+    """A shell that has a lock. Once told to finish, it writes through its descriptor and reports the outcome."""
+
+    def __init__(self, sh, node, path, option="-x"):
+        self.sh, self.node, self.mark = sh, node, f"/tmp/{path.replace('/', '-')}"
+        script = (f"exec 3<>{path}; flock {option} 3; touch {self.mark}.held; until [ -e {self.mark}.end ]; do sleep 0.1; done;"
+                  f"if echo data >&3; then r=kept; else r=lost; fi; exec 3>&-; echo $r >{self.mark}.result")
+        sh.cluster.type(node, f"sh -c '{script}' &\r")
+        sh.until(lambda: "held" in sh(f"ls {self.mark}.held 2>/dev/null; true", node), "the lock is held")
+
+    def finish(self):
+        self.sh(f"touch {self.mark}.end", self.node)
+        return self.sh.until(lambda: self.sh(f"cat {self.mark}.result 2>/dev/null; true", self.node).strip(), "it has ended")
+
+
+def is_free(sh, path, node=1):
+    text = sh(f"flock -n {path} echo free; true", node)
+    assert text in ("", "free\n")
+    return bool(text)
+
+
+def await_no_locks(sh, server):
+    sh.until(lambda: not server.locks(), "the server has no locks")
+
+
+def test_a_node_that_returns_releases_its_locks_unasked(sh, server):
+    Holder(sh, 3, "/net/open/crashed")
+    survivor = Holder(sh, 2, "/net/open/survived")
+    sh.cluster.kill(3)
+    assert not is_free(sh, "/net/open/crashed")
+    assert server.locks() == [Lock("open/crashed", True, *WHOLE), Lock("open/survived", True, *WHOLE)]
+    sh.cluster.restart(3)
+    sh.until(lambda: server.locks() == [Lock("open/survived", True, *WHOLE)], "the crashed node's lock is released")
+    assert is_free(sh, "/net/open/crashed") and survivor.finish() == "kept"
+    sh.until(lambda: "locked/" not in sh("get --prefix .shoal/nfs/; true"), "no note is left")
+
+
+def test_a_new_connection_keeps_the_locks(sh, linux):
+    holders = [Holder(sh, 2, "/net/open/written"), Holder(sh, 2, "/net/open/read", "-s")]
+    linux.break_lock_connections()
+    assert not is_free(sh, "/net/open/written") and not is_free(sh, "/net/open/read")
+    assert [holder.finish() for holder in holders] == ["kept", "kept"]
+    await_no_locks(sh, linux)
+
+
+def test_locks_are_reclaimed_after_the_server_has_lost_its_power(sh, linux):
+    holders = [Holder(sh, 2, "/net/open/first"), Holder(sh, 3, "/net/open/second", "-s")]
+    before = linux.locks()
+    linux.cut_power()
+    linux.power_on()
+    linux.start(in_grace=True)
+    sh.until(lambda: linux.locks() == before, "both are reclaimed")
+    assert len(before) == 2 and holders[1].finish() == "kept"
+    linux.end_grace()
+    assert not is_free(sh, "/net/open/first") and holders[0].finish() == "kept"
+    await_no_locks(sh, linux)
+
+
+def test_a_holder_that_misses_the_grace_period_fails(sh, linux):
+    holders = [Holder(sh, 2, "/net/open/missed"), Holder(sh, 2, "/net/open/missed-shared", "-s")]
+    with linux.hiding_lock_manager():
+        linux.kill()
+        linux.start()
+    successor = Holder(sh, 3, "/net/open/missed")
+    assert [holder.finish() for holder in (*holders, successor)] == ["lost", "lost", "kept"]
+    await_no_locks(sh, linux)
+
+
+def test_a_lock_manager_behind_a_firewall_is_named_and_hangs_no_request(sh, linux):
+    assert is_free(sh, "/net/open/hidden")
+    with linux.hiding_lock_manager():
+        assert "No lock" in sh("flock -n /net/open/hidden true", status=1)
+        problem = f"the server's lock manager does not answer on TCP port {LOCK_PORT}"
+        assert [(row["state"], row["lock_problem"]) for row in sh.json("mount list")] == [("up", problem), ("up", None)]
+        assert f"up, but {problem}" in sh("mount list")
+        assert "--cluster-locks" in sh(f"mount add third {HOST}:/home && mount remove third")
+        assert is_free(sh, "/net/own/hidden")
+    assert is_free(sh, "/net/open/hidden")
+    await_no_locks(sh, linux)
+
+
+def test_cluster_locks_exclude_all_nodes(sh, server):
+    holder = Holder(sh, 2, "/net/own/shared", "-s")
+    assert not is_free(sh, "/net/own/shared", 3) and sh("flock -n -s /net/own/shared echo too", 3) == "too\n"
+    assert not server.locks() and holder.finish() == "kept"
+    count = "for i in 1 2 3 4 5 6 7 8 9 10; do sqlite3 -cmd '.timeout 100000' db 'update t set n = n + 1'; done"
+    assert sh("cd /net/own; sqlite3 db 'create table t(n); insert into t values(0)';"
+              f"for node in 1 2 3; do on $node sh -c \"{count}\" & done; wait; sqlite3 db 'select n from t'") == "30\n"
+    assert " 0 failed" in sh("mkdir /net/own/posix; test_posix /net/own/posix open_file_locks lock_after_close")
+    sh.until(lambda: "ranges/" not in sh("get --prefix .shoal/nfs/; true"), "no key is left")
+
+
+def test_cluster_locks_end_with_their_node(sh):
+    Holder(sh, 3, "/net/own/lost")
+    assert not is_free(sh, "/net/own/lost")
+    sh.cluster.kill(3)
+    sh("flock /net/own/lost true")
+    sh.cluster.restart(3)
+    sh.all_ready()
+
+
+def test_a_paused_node_does_not_write_under_a_cluster_lock_that_it_has_lost(sh, server):
+    holder = Holder(sh, 2, "/net/own/paused")
+    sh.cluster.pause(2)
+    sh("flock /net/own/paused sh -c 'echo successor >/net/own/paused'")
+    sh.cluster.resume(2)
+    assert holder.finish() == "lost" and (server.folder / "open/paused").read_text() == "successor\n"
+    assert is_free(sh, "/net/own/paused", 2)
