@@ -10,7 +10,8 @@ from clusters import booted
 from images import SHELL, add_image, debian_image
 from limits import HANG_S
 
-SCRIPT, PROMISED = re.findall(r"^```\w+\n(.*?)^```", (TOP / "docs/operations/site-accounts.md").read_text(), re.M | re.S)
+PAGE = (TOP / "docs/operations/site-accounts.md").read_text()
+SCRIPT, PROMISED, BY_NAME = re.findall(r"^```\w+\n(.*?)^```", PAGE, re.M | re.S)
 PASSWD = "root:x:0:0::/root:/bin/bash\nalice:x:1001:2000:Alice:/home/alice:/bin/bash\nbob:*:1400000002:100::/home/bob:/bin/sh\n"
 GROUP = "root:x:0:\nusers:x:100:\nlab:x:2000:bob\n"
 
@@ -110,3 +111,11 @@ def test_a_new_home_a_new_name_and_a_removal(cluster, site):
     assert "remove account asmith\n" in ok(site.imports("--apply", passwd=re.sub("alice.*\n", "", PASSWD)))
     assert site.login("asmith", "true").returncode == 255
     assert ok(site.login("bob", "id -un")) == "bob\n"
+
+
+def test_the_recipe_without_enumeration_lists_the_groups_of_named_people(tmp_path):
+    (tmp_path / "people").mkdir()
+    without_group = 'id() { command id "$@"; echo 54321; }'
+    ok(run("sh", "-ec", f"cd {tmp_path}; {without_group}\n{BY_NAME.replace('alice bob', 'root daemon')}"))
+    for name in "passwd", "group":
+        assert {"root", "daemon"} <= set(re.findall(r"^[^:]+", (tmp_path / "people" / name).read_text(), re.M))
