@@ -27,8 +27,8 @@ static bool is_working(uint32_t node)
 
 static bool are_in_touch(uint32_t node, uint32_t other)
 {
-    return is_working(node) && is_working(other) && !world.links[node][other].is_cut &&
-           !world.links[other][node].is_cut;
+    return is_working(node) && is_working(other) && !link_between(node, other).is_cut &&
+           !link_between(other, node).is_cut;
 }
 
 static bool can_lead(uint32_t node)
@@ -47,11 +47,12 @@ static void raft_task(struct fs *unused)
     for (uint32_t leader = 1;; pause_for(RAFT_STEP)) {
         if (!can_lead(leader))
             leader = 1 + (uint32_t)below(world.count);
+        const bool has_leader = can_lead(leader);
         for (uint32_t node = 1; node <= world.count; node++) {
-            world.nodes[node].lacks_raft = !can_lead(leader) || !are_in_touch(node, leader);
+            world.nodes[node].lacks_raft = !has_leader || !are_in_touch(node, leader);
             if (!world.nodes[node].lacks_raft)
                 silent_for[node] = 0;
-            else if (can_lead(leader))
+            else if (has_leader)
                 silent_for[node] += RAFT_STEP;
             if (silent_for[node] > lease_length)
                 revoke_grants_of(node);
@@ -180,7 +181,7 @@ static void program_task(struct fs *fs)
 
 static void start_programs(uint32_t node)
 {
-    for (programs[node] = 0; programs[node] < PROGRAMS_PER_NODE; programs[node]++)
+    for (programs[node] = 0; programs[node] < PROGRAMS_PER_NODE && runs_programs(node); programs[node]++)
         spawn(on(node), program_task);
 }
 
@@ -207,16 +208,18 @@ static uint64_t draw_duration(void)
 
 static void notice_silence(uint32_t node, uint32_t silent)
 {
-    world.links[node][silent].is_quiet = world.links[silent][node].is_quiet = false;
+    struct sim_link link = link_between(node, silent);
+    link.is_quiet = false;
+    set_link(node, silent, link);
     if (on(node) && world.nodes[node].resumes_at <= true_now())
         rpc_peer_failed(on(node), number_of(silent));
 }
 
 static void spoil_link(uint32_t node, uint32_t other, struct sim_link link, bool is_one_way)
 {
-    world.links[node][other] = link;
+    set_link(node, other, link);
     if (!is_one_way)
-        world.links[other][node] = link;
+        set_link(other, node, link);
     if (link.is_cut && !link.is_quiet) {
         notice_silence(node, other);
         notice_silence(other, node);
@@ -233,7 +236,9 @@ static void spoil_links(uint32_t node, uint32_t only, struct sim_link link, bool
 
 static void link_fault(uint32_t node, uint64_t duration, struct sim_link link)
 {
-    const uint32_t only = below(3) ? 1 + (node + (uint32_t)below(world.count - 1)) % world.count : 0;
+    uint32_t only = node;
+    while (only == node)
+        only = below(3) ? draw_victim() : 0;
     spoil_links(node, only, link, !below(3));
     pause_for(duration);
     spoil_links(node, only, (struct sim_link){0}, false);
@@ -252,7 +257,7 @@ static void pause_fault(uint32_t node, uint64_t duration)
 
 static void fault_task(struct fs *unused)
 {
-    const uint32_t node = 1 + (uint32_t)below(world.count);
+    const uint32_t node = draw_victim();
     const uint64_t duration = draw_duration(), kind = below(12);
     if (world.trace)
         printf("%9.3f node %u: fault %lu for %.1f s\n", (double)true_now() / SECOND, number_of(node), kind,
@@ -284,7 +289,7 @@ static void run_calmly(void)
     for (uint32_t node = 1; node <= world.count; node++)
         start_programs(node);
     for (uint32_t node = 1; node <= world.count; node++)
-        while (successes[node] < PROGRAMS_PER_NODE)
+        while (successes[node] < programs[node])
             pause_for(SECOND);
     end_programs();
     is_calm = false;
@@ -305,7 +310,7 @@ void scenario_bad_links(void)
     world.stops_clocks = true;
     world.keeps_order = below(2);
     world.level = below(4) ? TABLES_LEVEL_NOW : LEVEL_WRITE_TERMS - 1;
-    start_cluster(3 + (uint32_t)below(3), 64 << 20, false);
+    start_cluster(draw_count(3, 5), 64 << 20, false);
     spawn(NULL, raft_task);
     OK(make_directory(on(1), "d"));
     for (size_t i = 0; i < sizeof shared / sizeof *shared; i++)

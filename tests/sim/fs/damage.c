@@ -292,6 +292,7 @@ void scenario_read_errors(void)
 
 enum forgetting {
     ROLLED_BACK,
+    ROLLED_BACK_WITHOUT_RAFT,
     ROLLED_BACK_WHILE_RUNNING,
     LOG_DESTROYED,
     LOG_UNREADABLE,
@@ -339,10 +340,12 @@ static void forget_a_write(enum forgetting how)
     OK(write_file(on(1), "chunks", 0, data));
     await_health(on(1));
     power_off(3);
-    if (how == ROLLED_BACK_WHILE_RUNNING) { /* only the last write is lost, and no time passes after it */
+    if (how == ROLLED_BACK_WITHOUT_RAFT ||
+        how == ROLLED_BACK_WHILE_RUNNING) { /* only the last write is lost, and no time passes after it */
         free(image);
         image = take_image(2);
     }
+    world.nodes[2].lacks_raft = how == ROLLED_BACK_WITHOUT_RAFT;
     OK(write_file(on(1), "balance", 0, new));
     if (how == LOG_DESTROYED)
         OK(write_file(on(1), "later", 0, new));
@@ -350,6 +353,7 @@ static void forget_a_write(enum forgetting how)
         restart(2); /* takes a checkpoint */
     power_off(1);
     power_off(2);
+    world.nodes[2].lacks_raft = false;
     if (log_shows_it)
         world.marks.bytes = 0;
     if (how <= ROLLED_BACK_WHILE_RUNNING)
@@ -380,6 +384,48 @@ static void forget_a_write(enum forgetting how)
     power_on(1);
     await_health(on(1));
     expect_all_copies();
+}
+
+static uint8_t *earlier_image;
+static uint64_t accept_stamp_call;
+
+static void roll_back_task(struct fs *unused)
+{
+    power_off(2);
+    restore_image(2, earlier_image);
+    world.nodes[2].lacks_raft = false;
+    power_on(2);
+}
+
+static uint64_t roll_back_after_stamp(uint32_t from, const struct envelope *e)
+{
+    struct paxos_acceptor vote;
+    if (e->header.op == RPC_STAMP && slice_get(buffer_slice(e->body), &vote, sizeof vote) && vote.accepted.epoch)
+        accept_stamp_call = e->header.call;
+    if (e->header.op != RPC_REPLY || !accept_stamp_call || e->header.call != accept_stamp_call)
+        return 0;
+    world.delay_of = NULL;
+    spawn(NULL, roll_back_task);
+    return SECOND;
+}
+
+/* Node 2 tells its stamp, and is rolled back and mounted again before node 1 has raised its mark. */
+static void forget_before_the_proxy_marks(void)
+{
+    const struct slice new = pattern(2, 100);
+    OK(write_file(on(1), "balance", 0, pattern(1, 100)));
+    await_health(on(1));
+    power_off(3);
+    world.nodes[2].lacks_raft = true;
+    earlier_image = take_image(2);
+    world.delay_of = roll_back_after_stamp;
+    OK(write_file(on(1), "balance", 0, new));
+    EXPECT(!world.delay_of);
+    power_off(1);
+    power_on(3);
+    expect_file(on(2), "balance", new);
+    power_on(1);
+    await_health(on(1));
 }
 
 /* A promise is forgotten too. A proposal that was overtaken must not be accepted afterwards. */
@@ -434,6 +480,7 @@ void scenario_forgetting(void)
     start_with_samples(3);
     for (enum forgetting how = 0; how < FORGETTINGS; how++)
         forget_a_write(how);
+    forget_before_the_proxy_marks();
     forget_a_promise();
     forget_a_write_after_a_checkpoint();
     expect_no_garbage(on(1), 0);

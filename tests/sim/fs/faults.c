@@ -213,6 +213,8 @@ static void quota_client(struct fs *fs)
 
 static void start_clients(uint32_t node)
 {
+    if (!runs_programs(node))
+        return;
     clients[node] = 2 + has_quotas;
     if (has_quotas)
         spawn(on(node), quota_client);
@@ -313,7 +315,7 @@ static void drain_task(struct fs *fs)
 
 static void inject_fault(void)
 {
-    uint32_t node = 1 + (uint32_t)below(world.count);
+    uint32_t node = draw_victim();
     uint64_t kind = below(20);
     if (kind == 0) {
         for (node = 1; node <= world.count; node++)
@@ -409,12 +411,14 @@ void scenario_faults(void)
 {
     struct fs_store_row sum;
     uses_flock = below(2);
-    ordeal = (enum ordeal)below(ORDEALS);
+    do
+        ordeal = (enum ordeal)below(ORDEALS);
+    while ((ordeal == NEARLY_FULL && world.wanted_count > 3) || (ordeal == UPGRADE && world.wanted_count > NODES_MAX));
     world.level = ordeal == UPGRADE ? 3 : TABLES_LEVEL_NOW;
     if (ordeal == NEARLY_FULL)
         start_cluster(3, 8 << 20, false);
     else
-        start_cluster(3 + (uint32_t)below(4), ordeal == UPGRADE ? 64 << 20 : 24 << 20, false);
+        start_cluster(draw_count(3, FEW_MACHINES), ordeal == UPGRADE ? 64 << 20 : 24 << 20, false);
     for (uint32_t i = 0; has_several_disks && i < 5; i++)
         add_disk(1 + (uint32_t)below(world.count), world.nodes[1].disk.bytes);
     host_log(on(1), "ordeal %u on %u nodes", ordeal, world.count);

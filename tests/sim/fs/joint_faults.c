@@ -89,7 +89,7 @@ static void writer_task(struct fs *fs)
 
 static void start_writers(uint32_t node)
 {
-    for (uint32_t i = 0; i < WRITERS_PER_NODE; i++)
+    for (uint32_t i = 0; i < WRITERS_PER_NODE && runs_programs(node); i++)
         spawn(on(node), writer_task);
 }
 
@@ -100,7 +100,7 @@ static uint32_t pick_victim(void)
     for (uint32_t i = 0; i < world.count; i++)
         if (on(1 + (first + i) % world.count)->joint->combiners && below(2))
             return 1 + (first + i) % world.count;
-    return 1 + first;
+    return draw_victim();
 }
 
 static void cause_fault(void)
@@ -174,7 +174,7 @@ static void check_parts(void)
 
 void scenario_joint_faults(void)
 {
-    start_cluster(3 + (uint32_t)below(MACHINES_MAX - 2), 96 << 20, false);
+    start_cluster(draw_count(3, FEW_MACHINES), 96 << 20, false);
     world.keeps_order = below(2);
     OK(write_file(on(1), "log", 0, NO_BYTES));
     OK(write_file(on(1), "parts", 0, NO_BYTES));

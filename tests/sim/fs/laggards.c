@@ -1,11 +1,9 @@
 /* One node becomes slow, lossy, paused or cut off, or its disk stalls, while it has every role for a file and its
- * directory. No call of a healthy node fails, or waits for longer than the lease and three seconds. A slow or lossy
- * node keeps its writes and its read leases, so there the calls of several nodes can add up to more. */
+ * directory. No call of a healthy node fails, or waits for longer than the lease and three seconds. */
 #include "sim.h"
 
 #define LEASE        (5 * SECOND) /* the default */
 #define LONGEST_WAIT (LEASE + 3 * SECOND)
-#define LONGEST_SUM  (3 * LEASE)
 #define FAULT_TIME   (40 * SECOND)
 
 enum fault { SLOW, LOSSY, STALLED, PAUSED, CUT_OFF, FAULTS };
@@ -19,7 +17,7 @@ static void end_call(struct fs *fs, err_t err, const char *call)
 {
     const uint32_t node = machine_of(fs->node);
     const uint64_t taken = true_now() - began_at[node];
-    if (node != laggard && (err || taken > (fault < STALLED ? LONGEST_SUM : LONGEST_WAIT)))
+    if (node != laggard && (err || taken > LONGEST_WAIT))
         fail("%s gives error %u on node %u after %llu ms, beside fault %u of node %u", call, err, fs->node,
              taken / MILLISECOND, fault, number_of(laggard));
     if (node != laggard)
@@ -49,8 +47,10 @@ static void program_task(struct fs *fs)
 static void spoil_links(struct sim_link link)
 {
     for (uint32_t other = 1; other <= world.count; other++)
-        if (other != laggard)
-            world.links[laggard][other] = world.links[other][laggard] = link;
+        if (other != laggard) {
+            set_link(laggard, other, link);
+            set_link(other, laggard, link);
+        }
 }
 
 static void run_fault(void)
@@ -76,12 +76,16 @@ void scenario_laggards(void)
 {
     fault = (enum fault)below(FAULTS);
     world.stops_clocks = true;
-    start_cluster(3 + (uint32_t)below(3), 16 << 20, false);
-    laggard = 1 + (uint32_t)below(world.count);
+    start_cluster(draw_count(3, 5), 16 << 20, false);
+    laggard = draw_victim();
     OK(write_file(on(laggard), "file", 0, NO_BYTES));
     await_health(on(1));
-    for (uint32_t node = 1; node <= world.count; node++, running++)
+    for (uint32_t node = 1; node <= world.count; node++) {
+        if (!runs_programs(node) && node != laggard)
+            continue;
+        running++;
         spawn(on(node), program_task);
+    }
     pause_for(SECOND + below(2 * SECOND));
     run_fault();
     is_ending = true;

@@ -12,11 +12,20 @@ struct holder {
 };
 
 static struct array holders;
+static struct array machines_by_fence; /* a uint32_t for each fence; 0 once its grant has ended */
 static uint64_t last_fence;
 static struct event ended;
 
+static uint32_t *machine_with(uint64_t fence)
+{
+    if (machines_by_fence.bytes <= fence * sizeof(uint32_t))
+        array_grow(&machines_by_fence, (fence + 1) * sizeof(uint32_t));
+    return (uint32_t *)machines_by_fence.at + fence;
+}
+
 static void end_grant(struct holder *holder)
 {
+    *machine_with(holder->fence) = 0;
     holder->fence = 0;
     host_wake(&ended);
 }
@@ -61,12 +70,10 @@ void revoke_grants_of(uint32_t node)
 
 bool is_granted(uint64_t fence)
 {
-    EACH (const struct holder, holder, holders) {
-        const struct node *n = &world.nodes[machine_of(holder->fs->node)];
-        if (fence && holder->fence == fence)
-            return !n->isolated || true_now() - n->isolated_at <= LEASE_LENGTH;
-    }
-    return false;
+    if (!fence || !*machine_with(fence))
+        return false;
+    const struct node *n = &world.nodes[*machine_with(fence)];
+    return !n->isolated || true_now() - n->isolated_at <= LEASE_LENGTH;
 }
 
 uint32_t count_grants(const char *name_part)
@@ -131,6 +138,7 @@ err_t host_lock(struct fs *fs, struct lock_name name, bool shared, uint64_t dead
         return E_FULL;
     struct holder holder = {name, fs, ++last_fence, shared};
     array_add(&holders, SLICE_OF(holder));
+    *machine_with(holder.fence) = machine_of(fs->node);
     *grant = (struct grant){.fence = holder.fence};
     pause_for(below(5 * MILLISECOND));
     return E_OK;
@@ -140,8 +148,10 @@ void host_unlock(struct fs *fs, struct lock_name name, struct grant grant)
 {
     reach_raft(fs);
     struct holder *holder = holder_of(grant);
-    if (holder)
-        holder->fence = 0;
+    if (!holder)
+        return;
+    *machine_with(holder->fence) = 0;
+    holder->fence = 0;
 }
 
 err_t host_lock_newest(struct fs *fs, struct lock_name name, uint64_t *fence)

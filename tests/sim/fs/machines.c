@@ -4,8 +4,11 @@
 
 #include <stdarg.h>
 
+#define ELECTION_TIME SECOND
+#define BUSY_MACHINES 10u
+
 struct mark {
-    uint64_t store, stamp; /* 0: it was deleted */
+    uint64_t store, stamp, revision; /* the last two are 0 if it was deleted */
 };
 
 struct tally_key {
@@ -41,7 +44,7 @@ uint32_t machine_of(uint32_t number)
 {
     if (!world.numbers)
         return number;
-    for (uint32_t node = 1; node <= MACHINES_MAX; node++)
+    for (uint32_t node = 1; node <= FEW_MACHINES; node++)
         if (number_of(node) == number)
             return node;
     fail("no machine has the number %u", number);
@@ -76,9 +79,35 @@ static bool reaches(uint32_t from, uint32_t to)
     return on(to) && world.nodes[from].isolated == world.nodes[to].isolated;
 }
 
-static struct sim_link link_between(uint32_t from, uint32_t to)
+static struct sim_link links[MACHINES_MAX + 1][MACHINES_MAX + 1];
+
+struct sim_link link_between(uint32_t from, uint32_t to)
 {
-    return from <= MACHINES_MAX && to <= MACHINES_MAX ? world.links[from][to] : (struct sim_link){0};
+    return from <= MACHINES_MAX && to <= MACHINES_MAX ? links[from][to] : (struct sim_link){0};
+}
+
+static bool is_spoiled(struct sim_link link)
+{
+    return link.is_cut || link.loss_percent || link.delay;
+}
+
+void set_link(uint32_t from, uint32_t to, struct sim_link link)
+{
+    EXPECT(from <= MACHINES_MAX && to <= MACHINES_MAX);
+    links[from][to] = link;
+    node_set_remove(&world.nodes[from].bad_links, to);
+    node_set_remove(&world.nodes[to].bad_links, from);
+    if (is_spoiled(link) || is_spoiled(links[to][from])) {
+        node_set_add(&world.nodes[from].bad_links, to);
+        node_set_add(&world.nodes[to].bad_links, from);
+    }
+}
+
+void repair_links(void)
+{
+    for (uint32_t from = 1; from <= world.count; from++)
+        for (uint32_t to = 1; to <= world.count; to++)
+            set_link(from, to, (struct sim_link){0});
 }
 
 /* As TCP sends a frame again. */
@@ -102,7 +131,8 @@ static void queue_packet(struct packet *packet)
 
 void cut_link(uint32_t node, uint32_t other, bool is_cut)
 {
-    world.links[node][other].is_cut = world.links[other][node].is_cut = is_cut;
+    set_link(node, other, (struct sim_link){.is_cut = is_cut});
+    set_link(other, node, (struct sim_link){.is_cut = is_cut});
 }
 
 /* Messages can overtake each other, as they can across a reconnection. */
@@ -159,6 +189,8 @@ static void join_task(struct fs *fs)
 
 void power_on(uint32_t node)
 {
+    if (world.roster && below(2))
+        world.nodes[node].has_table_at = true_now() + below(3 * ELECTION_TIME);
     world.nodes[node].fs = allocate(sizeof(struct fs));
     fs_create(on(node));
     fs_init(on(node), number_of(node), world.nodes[node].domain);
@@ -206,6 +238,32 @@ void isolate(uint32_t node, bool isolated)
     world.nodes[node].isolated_at = true_now();
 }
 
+uint32_t draw_count(uint32_t least, uint32_t most)
+{
+    const uint32_t drawn = least + (uint32_t)below(most - least + 1);
+    return world.wanted_count ? world.wanted_count : drawn;
+}
+
+bool runs_programs(uint32_t node)
+{
+    return node * BUSY_MACHINES / world.count != (node - 1) * BUSY_MACHINES / world.count;
+}
+
+/* Among many machines, most would not matter to the programs. */
+uint32_t draw_victim(void)
+{
+    uint32_t node = 1 + (uint32_t)below(world.count);
+    if (world.count <= BUSY_MACHINES || !below(4))
+        return node;
+    if (below(2) && on(node) && on(node)->roster) {
+        const struct placement root = roster_place(on(node)->roster, ROOT_INODE);
+        return machine_of(root.replicas[below(root.count)].node);
+    }
+    while (!runs_programs(node))
+        node++;
+    return node;
+}
+
 void start_cluster(uint32_t nodes, uint64_t disk_bytes, bool in_memory)
 {
     world.count = nodes;
@@ -217,10 +275,20 @@ void start_cluster(uint32_t nodes, uint64_t disk_bytes, bool in_memory)
     }
 }
 
+/* A node that has started has no table until it has heard a leader. Its other reads of Raft succeed meanwhile, which
+ * stands for a table that was read just before them. */
+static bool has_table(const struct fs *fs)
+{
+    struct node *n = &world.nodes[machine_of(fs->node)];
+    if (true_now() < n->has_table_at && (n->isolated || n->lacks_raft))
+        n->has_table_at = true_now() + ELECTION_TIME;
+    return true_now() >= n->has_table_at;
+}
+
 err_t host_nodes(struct fs *fs, struct array *node_states)
 {
     pause_for(below(MILLISECOND));
-    for (uint32_t node = 1; node <= world.count; node++) {
+    for (uint32_t node = 1; node <= world.count && has_table(fs); node++) {
         const struct sim_link link = link_between(node, machine_of(fs->node));
         const bool is_up = reaches(machine_of(fs->node), node) && !(link.is_cut && !link.is_quiet);
         struct node_state state = {number_of(node), is_up, world.nodes[node].drained, false,
@@ -232,6 +300,8 @@ err_t host_nodes(struct fs *fs, struct array *node_states)
 
 uint32_t host_node_count(struct fs *fs)
 {
+    if (!has_table(fs))
+        return 1;
     return world.seems_large && world.level >= LEVEL_MANY_NODES ? NODES_MAX + 1 : world.count;
 }
 
@@ -274,18 +344,27 @@ static struct mark *find_mark(uint64_t store)
     return NULL;
 }
 
-err_t host_mark_get(struct fs *fs, uint64_t store, uint64_t *mark)
+err_t host_mark_get(struct fs *fs, uint64_t store, uint64_t *mark, uint64_t *revision)
 {
     TRY(reach_raft(fs));
-    *mark = find_mark(store) ? find_mark(store)->stamp : 0;
-    return *mark ? E_OK : E_NOT_FOUND;
+    if (!has_mark(store))
+        return E_NOT_FOUND;
+    *mark = find_mark(store)->stamp;
+    *revision = find_mark(store)->revision;
+    return E_OK;
 }
 
-err_t host_mark_put(struct fs *fs, uint64_t store, uint64_t stamp)
+err_t host_mark_put(struct fs *fs, uint64_t store, uint64_t stamp, uint64_t *revision)
 {
-    struct mark first = {store, stamp};
+    static uint64_t last_revision;
+    const struct mark absent = {.store = store};
     TRY(reach_raft(fs));
-    *(find_mark(store) ? find_mark(store) : (struct mark *)array_add(&world.marks, SLICE_OF(first))) = first;
+    struct mark *mark = find_mark(store) ? find_mark(store) : array_add(&world.marks, SLICE_OF(absent));
+    if (mark->revision != *revision)
+        return E_CONFLICT;
+    EXPECT(stamp >= mark->stamp);
+    *mark = (struct mark){store, stamp, ++last_revision};
+    *revision = last_revision;
     return reach_raft(fs);
 }
 
@@ -294,12 +373,11 @@ bool has_mark(uint64_t store)
     return find_mark(store) && find_mark(store)->stamp;
 }
 
-/* Stamps only rise, so they serve as revisions. */
 err_t host_marks_list(struct fs *fs, struct array *listed_marks)
 {
     TRY(reach_raft(fs));
     EACH (const struct mark, mark, world.marks) {
-        const struct listed_mark listed = {mark->store, mark->stamp};
+        const struct listed_mark listed = {mark->store, mark->revision};
         if (mark->stamp)
             array_add(listed_marks, SLICE_OF(listed));
     }
@@ -309,9 +387,9 @@ err_t host_marks_list(struct fs *fs, struct array *listed_marks)
 err_t host_mark_delete(struct fs *fs, struct listed_mark mark)
 {
     TRY(reach_raft(fs));
-    if (find_mark(mark.store)->stamp != mark.revision)
+    if (find_mark(mark.store)->revision != mark.revision)
         return E_CONFLICT;
-    find_mark(mark.store)->stamp = 0;
+    *find_mark(mark.store) = (struct mark){.store = mark.store};
     return reach_raft(fs);
 }
 

@@ -1,9 +1,10 @@
 /* Runs seeds, each in a process of its own. The seed also selects the scenario.
  *
- *     fs [--seed FIRST] [--seeds COUNT] [--scenario NAME] [--trace] [--stop] [--fixture FILE|-] [--level N] [--files
- * COUNT] [--numbers plain|sparse|large] [--strict]
+ *     fs [--seed FIRST] [--seeds COUNT] [--scenario NAME] [--trace] [--stop] [--fixture FILE|-] [--level N]
+ *        [--files COUNT] [--numbers plain|sparse|large] [--nodes COUNT]
  *
- * The seed also selects the nodes' numbers, unless --numbers does. With `large`, they work as in a large cluster. */
+ * The seed also selects the nodes' numbers, unless --numbers does. With `large`, they work as in a large cluster.
+ * With --nodes, it selects among the scenarios that run on any number of nodes. */
 #include "oracles/oracles.h"
 
 #include <sqlite3.h>
@@ -135,6 +136,7 @@ static const struct scenario named[] = {{"faults", scenario_faults},
                                         {"crowd-on-slow-disks", scenario_crowd_on_slow_disks},
                                         {"crowd-on-slow-network", scenario_crowd_on_slow_network}};
 _Static_assert(sizeof directed / sizeof *directed <= DIRECTED_MAX, "the other seeds are for random faults");
+static const char *const of_any_size[] = {"bad-links", "faults", "laggards", "joint-faults", "snapshot faults"};
 static const char *only; /* the name of the scenario for all seeds */
 static const char *numbering;
 
@@ -158,6 +160,8 @@ static struct scenario scenario_of_seed(void)
         return (struct scenario){"fixture", strcmp(world.fixture, "-") ? fixture_check : fixture_write};
     if (only)
         return scenario_named(only);
+    if (world.wanted_count)
+        return scenario_named(of_any_size[seed % (sizeof of_any_size / sizeof *of_any_size)]);
     if (index < sizeof directed / sizeof *directed)
         return directed[index];
     if (index >= CYCLE - SNAPSHOT_SEEDS)
@@ -194,12 +198,12 @@ void base_assert_failed(const char *condition, const char *file, int line)
 /* The sparse numbers collide if they are cut to six or eight bits. The others share a forwarder. */
 static void choose_numbers(void)
 {
-    static const uint32_t sparse[][MACHINES_MAX] = {{1, 65, 256, 257, 513, 1000}, {232, 488, 744, 936, 999, 1000}};
-    static const uint32_t adjacent[MACHINES_MAX] = {995, 996, 997, 998, 999, 1000};
+    static const uint32_t sparse[][FEW_MACHINES] = {{1, 65, 256, 257, 513, 1000}, {232, 488, 744, 936, 999, 1000}};
+    static const uint32_t adjacent[FEW_MACHINES] = {995, 996, 997, 998, 999, 1000};
     static const char *const choices[] = {"plain", "sparse", "sparse", "large"};
     const uint64_t drawn = checksum(SLICE_OF(seed), 0);
     const char *choice = numbering ? numbering : choices[drawn % 4];
-    if (world.fixture || world.files || !strcmp(choice, "plain"))
+    if (world.fixture || world.files || world.wanted_count > FEW_MACHINES || !strcmp(choice, "plain"))
         return;
     world.seems_large = !strcmp(choice, "large");
     if (!world.seems_large && strcmp(choice, "sparse") != 0)
@@ -212,7 +216,6 @@ static void scenario_task(struct fs *unused)
     choose_numbers();
     oracles_begin();
     scenario_of_seed().run();
-    oracles_report(seed);
     exit(0);
 }
 
@@ -235,7 +238,6 @@ int main(int argc, char **argv)
     bool stop = false;
     for (int i = 1; i < argc; i++) {
         world.trace |= !strcmp(argv[i], "--trace");
-        world.is_strict |= !strcmp(argv[i], "--strict");
         stop |= !strcmp(argv[i], "--stop");
         if (!strcmp(argv[i - 1], "--seed"))
             seed = strtoull(argv[i], NULL, 10);
@@ -243,6 +245,8 @@ int main(int argc, char **argv)
             only = argv[i];
         if (!strcmp(argv[i - 1], "--numbers"))
             numbering = argv[i];
+        if (!strcmp(argv[i - 1], "--nodes"))
+            world.wanted_count = (uint32_t)strtoul(argv[i], NULL, 10);
         if (!strcmp(argv[i - 1], "--level"))
             world.level = (uint32_t)strtoul(argv[i], NULL, 10);
         if (!strcmp(argv[i - 1], "--files"))
@@ -252,6 +256,8 @@ int main(int argc, char **argv)
         if (!strcmp(argv[i - 1], "--seeds"))
             seeds = strtoull(argv[i], NULL, 10);
     }
+    if (world.wanted_count && (world.wanted_count < 3 || world.wanted_count > MACHINES_MAX))
+        fail("--nodes takes a number from 3 to %u", MACHINES_MAX);
     setlinebuf(stdout);
     sqlite3_config(SQLITE_CONFIG_SINGLETHREAD);
     if (world.fixture && !strcmp(world.fixture, "-"))

@@ -8,8 +8,8 @@
 
 enum { FORWARDER = 1, ASKER, OTHER_ASKER, HOLDER, BYSTANDER, MERGER };
 
-static const uint32_t numbers[MACHINES_MAX] = {995, 996, 997, 998, 999, 1000};
-static uint32_t questions[MACHINES_MAX + 1]; /* that each node was sent */
+static const uint32_t numbers[FEW_MACHINES] = {995, 996, 997, 998, 999, 1000};
+static uint32_t questions[FEW_MACHINES + 1]; /* that each node was sent */
 static uint32_t deaf_to;                     /* bits of the nodes whose messages do not reach the holder */
 static uint8_t lost_op;
 static uint64_t answer_delay; /* of the bystander */
@@ -156,14 +156,14 @@ static void servers_queue(void)
 {
     struct queue_places places = {0};
     const uint32_t keeper = machine_of(roster_place(on(ASKER)->roster, inodes[0]).replicas[0].node);
-    const uint32_t other = keeper % MACHINES_MAX + 1;
+    const uint32_t other = keeper % FEW_MACHINES + 1;
     EXPECT(queues_await_front(on(other), &places, inodes[0]) && on(keeper)->queues->kept.bytes);
     power_off(other);
-    for (uint32_t node = 1; node <= MACHINES_MAX; node++)
+    for (uint32_t node = 1; node <= FEW_MACHINES; node++)
         if (node != other)
             spawn(on(node), stand_in_queue);
-    pause_for(MACHINES_MAX * FRONT_TIME);
-    EXPECT(served == MACHINES_MAX - 1);
+    pause_for(FEW_MACHINES * FRONT_TIME);
+    EXPECT(served == FEW_MACHINES - 1);
     power_on(other);
     await_health(on(keeper));
     power_off(keeper);
@@ -189,7 +189,7 @@ void scenario_relays(void)
     struct file_attributes attributes;
     world.numbers = numbers;
     world.seems_large = true;
-    start_cluster(MACHINES_MAX, 16 << 20, false);
+    start_cluster(FEW_MACHINES, 16 << 20, false);
     for (uint32_t i = 0; i < 2; i++) {
         OK(write_file(on(ASKER), i ? "b" : "a", 0, pattern(i, 100)));
         OK(path_describe(on(ASKER), i ? "b" : "a", &attributes));

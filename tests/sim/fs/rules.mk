@@ -38,11 +38,13 @@ SIM_TESTS += $(FS_SIM),--scenario,shared-flocks,--seeds,2
 LONG_TESTS_simulators += $(FS_SIM),--scenario,thousand-flocks,--seeds,1
 SIM_TESTS += $(FS_SANITIZED),--seeds,4 $(FS_SIM),--scenario,mixed,--seeds,36
 SIM_TESTS += $(FS_SIM),--scenario,bad-links,--seeds,20 $(FS_SIM),--scenario,laggards,--seeds,20
+SIM_TESTS += $(FS_SIM),--nodes,10,--seeds,5
 SIM_TESTS += $(foreach name,many-writers many-writers-on-a-small-node many-writers-on-small-disks,$(FS_SIM),--scenario,$(name))
 SIM_TESTS += $(foreach name,terms values relays full-roster clients crowd-of-readers crowd-on-slow-disks crowd-on-slow-network,$(FS_SIM),--scenario,$(name),--seeds,2)
 LONG_TESTS_simulators += $(FS_SIM),--scenario,thousand-nodes $(FS_SIM),--numbers,large,--seeds,150 $(HASHRING_SIM)
 LONG_TESTS_simulators += $(FS_SIM),--scenario,mixed,--seed,37,--seeds,1000 $(FS_SANITIZED),--scenario,mixed,--seeds,20
 LONG_TESTS_simulators += $(FS_SIM),--scenario,bad-links,--seed,21,--seeds,500 $(FS_SANITIZED),--scenario,bad-links,--seeds,10
+LONG_TESTS_simulators += $(FS_SIM),--nodes,10,--seed,6,--seeds,50 $(FS_SIM),--nodes,100,--seeds,15
 LONG_TESTS_simulators += $(FS_SIM),--scenario,joint-faults,--seeds,100 $(FS_SANITIZED),--scenario,joint-faults,--seeds,10
 LONG_TESTS_simulators += $(FS_SIM),--seed,94,--seeds,200 $(FS_SANITIZED),--seeds,60 $(FS_SIM),--files,100000
 

@@ -129,7 +129,7 @@ static void compare_jobs(size_t part_bytes, enum style style)
 void scenario_shared_writes(void)
 {
     static const size_t sizes[] = {1000, 16384, CHUNK_BYTES, 3 * CHUNK_BYTES + 1000};
-    start_cluster(below(3) ? 3 : MACHINES_MAX, 96 << 20, false);
+    start_cluster(below(3) ? 3 : FEW_MACHINES, 96 << 20, false);
     world.keeps_order = true;
     for (size_t i = 0; i < sizeof sizes / sizeof *sizes; i++) {
         compare_jobs(sizes[i], FREE);

@@ -14,7 +14,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define MACHINES_MAX 6u /* except in many_nodes.c and crowd.c */
+#define FEW_MACHINES 6u   /* the most that a seed draws */
+#define MACHINES_MAX 128u /* with faulty links. Only many_nodes.c, crowd.c and shared_flocks.c have more */
 #define NO_FENCE     ((struct fence){0})
 #define NO_ORIGIN    ((struct origin){0})
 
@@ -84,6 +85,8 @@ struct node {
     uint64_t isolated_at;
     uint64_t resumes_at, paused_time; /* see pause_node */
     const char *domain;
+    struct node_set bad_links; /* the machines to or from which its link is cut, slow or lossy */
+    uint64_t has_table_at;     /* before that time its node table is empty */
 };
 
 /* One direction between two machines. */
@@ -97,13 +100,13 @@ struct sim_link {
 struct world {
     struct node *nodes; /* from 1 */
     uint32_t count;
-    const uint32_t *numbers; /* MACHINES_MAX rising ones. NULL: 1, 2, 3 and so on */
+    uint32_t wanted_count;   /* see draw_count */
+    const uint32_t *numbers; /* FEW_MACHINES rising ones. NULL: 1, 2, 3 and so on */
     bool seems_large;        /* the servers are told of so many nodes that they work as in a large cluster */
     uint32_t loss_percent, delay_percent;
-    struct sim_link links[MACHINES_MAX + 1][MACHINES_MAX + 1]; /* from, to */
-    bool stops_clocks;                                         /* host_now stops in the tasks of a paused node */
-    uint64_t lost_object;                                      /* not 0: no message about it reaches another node */
-    bool keeps_order; /* what is sent together arrives together, as on one connection */
+    bool stops_clocks;    /* host_now stops in the tasks of a paused node */
+    uint64_t lost_object; /* not 0: no message about it reaches another node */
+    bool keeps_order;     /* what is sent together arrives together, as on one connection */
     uint64_t flushes, transfers, messages, reports;
     uint64_t files;        /* of the scale scenario; 0: it does not run */
     uint64_t server_bytes; /* of memory; small by default, so that the caches evict */
@@ -124,7 +127,6 @@ struct world {
     uint32_t fresh_starts; /* how often the scenario has discarded all data */
     bool may_lose_data;    /* the scenario takes more than the replicas can survive, or changes registers itself */
     bool forges_permits;
-    bool is_strict; /* what the oracles otherwise only report fails the seed */
     bool has_full_lock_table, has_space_shares;
     bool trace;
 };
@@ -146,11 +148,19 @@ void deliver(struct fs *fs, struct envelope *envelope); /* as rpc_receive, with 
 uint64_t below(uint64_t limit);
 
 /* machines.c */
+uint32_t draw_count(uint32_t least, uint32_t most); /* of machines, unless --nodes gives it */
+/* All machines do, or ten that are spread evenly. A hundred that contend for one file would wait long without a fault.
+ */
+bool runs_programs(uint32_t node);
+uint32_t draw_victim(void);
 void start_cluster(uint32_t nodes, uint64_t disk_bytes, bool in_memory);
 void power_on(uint32_t node);
 void power_off(uint32_t node);
 void cut_power_soon(uint32_t node); /* for the node's own tasks */
 void isolate(uint32_t node, bool isolated);
+struct sim_link link_between(uint32_t from, uint32_t to);
+void set_link(uint32_t from, uint32_t to, struct sim_link link);
+void repair_links(void);
 void cut_link(uint32_t node, uint32_t other, bool is_cut); /* in both directions */
 struct fs *on(uint32_t node);
 uint32_t number_of(uint32_t node);

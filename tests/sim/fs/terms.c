@@ -54,7 +54,7 @@ static void begin_case(uint32_t arbiter)
 
 static void end_case(const char *expected)
 {
-    memset(world.links, 0, sizeof world.links);
+    repair_links();
     pause_for(larger(world.nodes[2].resumes_at, host_now()) - host_now());
     await_health(on(1));
     for (uint32_t node = 1; node <= NODES; node++)
@@ -90,7 +90,7 @@ static void pause_writer(uint64_t duration)
 static void resume_writer(void)
 {
     pause_for(world.nodes[2].resumes_at - host_now());
-    memset(world.links, 0, sizeof world.links);
+    repair_links();
 }
 
 static void cut_link_loses_nothing(uint32_t arbiter)
@@ -346,13 +346,17 @@ static void restart_continues_terms(bool loses_writer)
     end_case("new");
 }
 
-/* Node 2 answers the restarted arbiter, but cannot commit yet. */
-static void restart_awaits_slow_writer(void)
+/* Node 2 answers the restarted arbiter, but cannot commit yet. It is busy, or reaches no majority for less time than
+ * would have it given up. */
+static void restart_awaits_slow_writer(bool is_busy)
 {
     begin_case(1);
     OK(write_file(on(1), "other", 0, text("x")));
     write_on(2, 0, "older");
-    stalled_until = host_now() + SILENCE;
+    if (is_busy)
+        spawn(on(2), busy_task);
+    else
+        stalled_until = host_now() + SILENCE;
     restart(1);
     OK(write_file(on(3), "other", 0, text("y")));
     pause_for(SECOND);
@@ -420,6 +424,7 @@ void scenario_terms(void)
     old_permit_misleads_no_call();
     restart_continues_terms(false);
     restart_continues_terms(true);
-    restart_awaits_slow_writer();
+    restart_awaits_slow_writer(false);
+    restart_awaits_slow_writer(true);
     expect_no_garbage(on(1), 0);
 }

@@ -200,7 +200,7 @@ static void removed_file_outlasts_cut_link(bool is_alone)
     value_drop(kept.value);
     if (!is_alone)
         EXPECT_ERROR(inode_read(on(1), closed.value->id, &(struct inode){0}), E_GONE);
-    memset(world.links, 0, sizeof world.links);
+    repair_links();
     expect_readable(&o, data);
     OK(opener_close(&o));
     value_drop(closed.value);

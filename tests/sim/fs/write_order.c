@@ -295,11 +295,22 @@ static void recall_overtakes_permit(void)
     end_case(text("newer"));
 }
 
-static void arbiter_is_lost(bool returns_at_once)
+static void busy_task(struct fs *fs)
+{
+    mutex_lock(&openers[2].file->mutex);
+    pause_for(PATIENCE * 3 / 4);
+    mutex_unlock(&openers[2].file->mutex);
+}
+
+/* Node 2 is busy for long, or reaches no majority for just less time than would have it given up. */
+static void arbiter_is_lost(bool returns_at_once, bool is_busy)
 {
     begin_case();
     write_on(2, 0, "older");
-    stalled_until = host_now() + (returns_at_once ? SILENCE : 2 * SILENCE) - SECOND;
+    if (is_busy)
+        spawn(on(2), busy_task);
+    else
+        stalled_until = host_now() + (returns_at_once ? SILENCE : 2 * SILENCE) - SECOND;
     power_off(1);
     if (returns_at_once)
         power_on(1);
@@ -430,8 +441,8 @@ void scenario_write_order(void)
     pause_for(SECOND); /* for the last closes to arrive */
     for (uint32_t node = 1; node <= NODES; node++)
         EXPECT(!on(node)->order->permit_tables.count);
-    arbiter_is_lost(true);
-    arbiter_is_lost(false);
+    for (uint32_t i = 0; i < 4; i++)
+        arbiter_is_lost(i & 1, i & 2);
     writer_is_lost();
     writer_is_slow(SILENCE - SECOND / 2);
     writer_is_slow(PATIENCE * 3 / 4);

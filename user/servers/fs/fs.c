@@ -48,6 +48,7 @@ struct lock_name fs_lock_name(const char *kind, uint64_t inode, uint32_t node)
 
 void mutex_lock(struct mutex *mutex)
 {
+    mutex->users++;
     while (mutex->held)
         host_wait(&mutex->released, DEADLINE_NEVER);
     mutex->held = true;
@@ -57,6 +58,8 @@ void mutex_unlock(struct mutex *mutex)
 {
     ASSERT(mutex->held);
     mutex->held = false;
+    if (!--mutex->users)
+        mutex->has_failed = false;
     host_wake(&mutex->released);
 }
 

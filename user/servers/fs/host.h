@@ -138,8 +138,9 @@ err_t host_keep_get(struct fs *fs, uint32_t node, uint64_t *boot);
 err_t host_keep_put(struct fs *fs, uint32_t node, uint64_t boot);
 err_t host_keep_delete(struct fs *fs, uint32_t node);
 /* A store's mark is a stamp that was durable on it; see store/mark.c. */
-err_t host_mark_get(struct fs *fs, uint64_t store, uint64_t *mark); /* linearizable; E_NOT_FOUND if there is none */
-err_t host_mark_put(struct fs *fs, uint64_t store, uint64_t mark);
+err_t host_mark_get(struct fs *fs, uint64_t store, uint64_t *mark, uint64_t *revision); /* linearizable */
+/* Sets the new revision. E_CONFLICT: the mark is not at `revision`, which is 0 for one that does not exist. */
+err_t host_mark_put(struct fs *fs, uint64_t store, uint64_t mark, uint64_t *revision);
 err_t host_marks_list(struct fs *fs, struct array *listed_marks);
 err_t host_mark_delete(struct fs *fs, struct listed_mark mark); /* unless it has changed */
 err_t host_tally_put(struct fs *fs, uint32_t user, struct tally tally, uint64_t if_revision); /* 0: if there is none */

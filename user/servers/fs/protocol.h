@@ -59,6 +59,7 @@ enum rpc_op {
     RPC_ADOPT = 24,          /* local; ballot, value -> nothing; replaces a register that is in doubt */
     RPC_MARK = 25,           /* struct paxos_acceptor -> nothing, once the mark covers it; E_CONFLICT if it is behind */
     RPC_READ_LEASED = 26,    /* struct leased_read -> as RPC_READ, with a serial as `object` if it is leased, or 0 */
+    RPC_STAMP = 27,          /* as RPC_MARK -> a stamp that covers it, at once; see quorum/rollback.c */
     RPC_PUT = 32,            /* chunk -> nothing. With `err` E_AGAIN another request follows, and may share the flush */
     RPC_GET = 33,            /* nothing -> chunk */
     RPC_HAS = 34,

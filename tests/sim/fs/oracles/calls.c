@@ -58,7 +58,9 @@ static err_t end(struct opener_call c, enum call_kind kind, err_t err)
     }
     if (err && kind != OTHER)
         opener->owes_write_error = false;
-    service_note_call(c.call, opener->opened_at, err, false);
+    /* Stores to a mapping are also lost with their lock, or if another node cuts them off. byte_history.c judges that.
+     */
+    service_note_call(c.call, opener->file->has_unseen_changes ? 0 : opener->opened_at, err);
     return err;
 }
 
@@ -83,7 +85,7 @@ err_t probe_opener_open(struct fs *fs, const struct caller *caller, const char *
     if (!err)
         observed_opener_of(o)->lease = lease;
     if (open.truncation)
-        service_note_call(call, call.begun_at, err, false);
+        service_note_call(call, call.begun_at, err);
     return err;
 }
 

@@ -329,6 +329,15 @@ void contents_note_setting_of_times(uint32_t which)
     are_times_set |= (which & CHANGE_MODIFIED) != 0;
 }
 
+/* A node that has lost its lease may have such a file open, and shows the last times that it saw. */
+static bool is_deleted(struct fs *fs, uint64_t id)
+{
+    struct value *value = register_cached(fs, id);
+    const bool is_empty = value && !value->payload.bytes;
+    value_drop(value);
+    return is_empty;
+}
+
 void contents_check_times(struct observed_file *file, struct observed_call call, const struct file_attributes *found)
 {
     const struct file *open = file_find(call.fs, file->id);
@@ -337,7 +346,7 @@ void contents_check_times(struct observed_file *file, struct observed_call call,
     const bool is_older =
         found->changed_ns < file->times.changed_ns ||
         (found->modified_ns < file->times.modified_ns && !file->times.is_set_by_program && !are_times_set);
-    if (is_comparable && is_older)
+    if (is_comparable && is_older && !is_deleted(call.fs, file->id))
         violated("the times of a file never go back", "node %u sees older ones of inode %lx", call.fs->node, file->id);
     if ((open && open->commit_at) || found->changed_ns > host_calendar_time() + SECOND)
         return;

@@ -149,7 +149,7 @@ static void check_lookup(struct observed_call call, const struct caller *caller,
 {
     if (!err || err == E_NO_ENTRY)
         check_name(call, caller, path, err ? 0 : inode->value->id);
-    service_note_call(call, call.begun_at, err, false);
+    service_note_call(call, call.begun_at, err);
 }
 
 /* Two calls can both find a name absent only if a removal may lie between them. */
@@ -177,7 +177,7 @@ static err_t end_creation(struct observed_call call, struct name_event *event, c
     event_end(event, err);
     if (!err)
         check_exclusive(event, path);
-    service_note_call(call, call.begun_at, err, false);
+    service_note_call(call, call.begun_at, err);
     return err;
 }
 
@@ -269,7 +269,7 @@ err_t probe_path_remove(struct fs *fs, const struct caller *caller, const char *
     struct name_event *event = event_begin(caller, path, 0);
     const err_t err = real_path_remove(fs, caller, path, directory);
     event_end(event, err);
-    service_note_call(call, call.begun_at, err, false);
+    service_note_call(call, call.begun_at, err);
     return err;
 }
 
@@ -294,7 +294,7 @@ err_t probe_path_rename(struct fs *fs, const struct caller *caller, const char *
         if (!err)
             both[i]->renamed = moment_now();
     }
-    service_note_call(call, call.begun_at, err, false);
+    service_note_call(call, call.begun_at, err);
     return err;
 }
 

@@ -52,7 +52,6 @@ struct observed_open {
 };
 
 void oracles_begin(void);
-void oracles_report(uint64_t seed);
 
 /* records.c */
 uint64_t moment_now(void);
@@ -91,4 +90,4 @@ uint64_t locks_passed_on(const struct observed_opener *opener); /* when one of i
 bool locks_are_held(const struct observed_opener *opener);
 
 /* service.c. `since_at` is the time from which trouble of the node explains an error. */
-void service_note_call(struct observed_call call, uint64_t since_at, err_t err, bool may_wait);
+void service_note_call(struct observed_call call, uint64_t since_at, err_t err);

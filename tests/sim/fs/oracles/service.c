@@ -1,9 +1,11 @@
 /* "A call fails only if its node cannot reach a majority", and the sentences about how long things take.
  *
+ * A node *serves* another if it runs, its stores vote, and their link is not cut. A store does not vote while it is not
+ * mounted or doubts a register, since it may have forgotten its votes. Below LEVEL_PROXY_MARKS it must reach Raft.
  * A node is *in trouble* while it is off, paused, cut off from Raft or without a lease, or while more than one node
- * cannot serve it. A node serves another if it runs, has good disks, can store its marks in Raft, and their link loses
- * nothing. A node is *slowed* while it is in trouble, or could reach a majority only over a slow link. Its calls may
- * then take long. These oracles count and report what they find. With --strict, it fails the seed. */
+ * with a store does not serve it. So are all nodes while their connections break at random. A node is *slowed* while
+ * it is in trouble, or needs a slow or lossy link for a majority. Its calls may then take long, but must not fail. */
+#include "files/accounts/usage.h"
 #include "oracles.h"
 #include "quorum/lease.h"
 #include "store/store.h"
@@ -11,116 +13,145 @@
 #define LONGEST_WAIT    (15 * SECOND) /* "several seconds" */
 #define LONGEST_FAILURE (30 * SECOND)
 #define LATEST_COMMIT   (5 * SECOND) /* "about a second" */
+#define LAGGARD_WAIT    (8 * SECOND) /* the same beside a node that lags or is lost */
 
-enum finding { NEEDLESS_FAILURE, LONG_WAIT, LATE_FAILURE, LATE_COMMIT, FINDINGS };
+struct service {
+    uint64_t troubled_at, slowed_at;
+    uint64_t hopeful_at; /* when its calls may last have got further, or could not fail */
+    uint64_t lease;      /* its fence at the last look */
+    uint32_t missing;    /* the nodes that did not serve it then */
+};
 
-static const char *const sentences[FINDINGS] = {
-    "a call fails only if its node cannot reach a majority", "a write can wait for several seconds",
-    "a call gives EIO after 20 to 30 seconds", "other writes are committed after about a second"};
-static uint32_t counts[FINDINGS];
-static uint64_t troubled_at[MACHINES_MAX + 1], slowed_at[MACHINES_MAX + 1], paused_at[MACHINES_MAX + 1];
-
-static void note(enum finding finding, const struct fs *fs, uint64_t taken)
-{
-    if (world.is_strict)
-        violated(sentences[finding], "on node %u after %llu ms", fs->node, taken / MILLISECOND);
-    if (world.trace)
-        printf("%9.3f node %u: not so: %s\n", (double)true_now() / SECOND, fs->node, sentences[finding]);
-    counts[finding]++;
-}
+static struct service services[CLUSTER_NODES_MAX + 1];
+static uint64_t impaired_at; /* when any node was last lost, or had a bad link */
 
 static bool is_running(uint32_t node)
 {
     return on(node) && world.nodes[node].resumes_at < true_now();
 }
 
-static bool has_good_disks(uint32_t node)
+static bool works(uint32_t node)
 {
-    for (uint32_t drive = 0; drive <= world.nodes[node].more_count; drive++) {
+    const struct node *n = &world.nodes[node];
+    if (!is_running(node) || n->isolated || (n->lacks_raft && world.level < LEVEL_PROXY_MARKS))
+        return false;
+    for (uint32_t drive = 0; drive <= n->more_count; drive++) {
         const struct disk *disk = disk_in(node, drive);
         if (disk->broken || disk->stalled || disk->error_percent || disk->failing_reads || disk->bad_blocks.bytes)
-            return false;
-    }
-    EACH_DRIVE(drive, on(node))
-    {
-        if (drive->replica.store && drive->replica.store->state.doubt_count) /* it does not vote */
             return false;
     }
     return true;
 }
 
-static bool is_good(struct sim_link link, bool must_be_fast)
+static bool is_voting(const struct member *member)
 {
-    return !link.is_cut && !link.loss_percent && !world.loss_percent && !(must_be_fast && link.delay);
+    const struct fs *fs = on(machine_of(member->node));
+    for (uint32_t drive = 0; fs && drive < fs->drive_count; drive++) {
+        const struct store *s = fs->drives[drive].replica.store;
+        if (s && s->format && s->id == member->store)
+            return !doubt_overlaps(s, (struct doubt){TABLE_REGISTERS, 1, UINT64_MAX});
+    }
+    return member->abandoned;
 }
 
-static bool serves(uint32_t other, uint32_t node, bool must_be_fast)
+static void add_silent_members(const struct members *members, struct node_set *machines)
 {
-    const bool is_linked = is_good(world.links[node][other], must_be_fast) &&
-                           is_good(world.links[other][node], must_be_fast) &&
-                           world.nodes[node].isolated == world.nodes[other].isolated;
-    return is_linked && is_running(other) && has_good_disks(other) && !world.nodes[other].lacks_raft;
+    for (uint32_t i = 0; i < members->count; i++)
+        if (!is_voting(&members->at[i]))
+            node_set_add(machines, machine_of(members->at[i].node));
 }
 
-static bool lacks_majority(uint32_t node, bool must_be_fast)
+/* `voters` are the machines with a store that votes. `absent` counts the other machines with a store. */
+static void watch_node(uint32_t node, const struct node_set *voters, uint32_t absent)
 {
     const struct node *n = &world.nodes[node];
-    uint32_t missing = 0;
-    if (!is_running(node) || n->isolated || n->lacks_raft || !is_granted(n->fs->lease->grant.fence))
-        return true;
-    for (uint32_t other = 1; other <= world.count; other++)
-        if (!serves(other, node, must_be_fast))
+    struct service *s = &services[node];
+    const uint32_t spare = world.count >= 3 ? 1 : 0;
+    const uint64_t lease = n->fs ? n->fs->lease->grant.fence : 0;
+    uint32_t missing = absent, slow = 0;
+    EACH_NODE_OF (other, &n->bad_links) {
+        if (!node_set_has(voters, other))
+            continue;
+        if (link_between(node, other).is_cut || link_between(other, node).is_cut)
             missing++;
-    return missing > (world.count >= 3 ? 1u : 0u) || world.delay_of || world.lost_object || world.may_lose_data;
+        else
+            slow++;
+    }
+    const bool is_member = is_running(node) && !n->isolated && !n->lacks_raft && lease == s->lease && is_granted(lease);
+    if (!is_member || missing > spare || world.loss_percent || world.delay_of || world.lost_object ||
+        world.may_lose_data)
+        s->troubled_at = s->slowed_at = true_now();
+    if (missing + slow > spare)
+        s->slowed_at = true_now();
+    if (!is_member || missing || slow)
+        impaired_at = true_now();
+    if (!is_running(node) || missing < s->missing || (is_member && missing <= spare) || world.loss_percent)
+        s->hopeful_at = true_now();
+    s->lease = lease;
+    s->missing = missing;
 }
 
+/* Until the roster exists, every node is awaited. */
 static void watch_nodes(void)
 {
-    for (uint32_t node = 1; node <= world.count && world.count <= MACHINES_MAX; node++) {
-        if (lacks_majority(node, false))
-            troubled_at[node] = true_now();
-        if (lacks_majority(node, true))
-            slowed_at[node] = true_now();
-        if (!is_running(node))
-            paused_at[node] = true_now();
+    struct node_set hosts = {0}, silent = {0}, voters = {0};
+    const struct roster *roster = NULL;
+    uint32_t absent = 0;
+    for (uint32_t node = 1; node <= world.count; node++)
+        if (on(node) && on(node)->roster && (!roster || on(node)->roster->epoch > roster->epoch))
+            roster = on(node)->roster;
+    if (roster) {
+        hosts = roster_hosts(roster);
+        add_silent_members(&roster->current, &silent);
+        if (roster_changing(roster))
+            add_silent_members(&roster->target, &silent);
     }
+    for (uint32_t node = 1; node <= world.count; node++) {
+        if (roster && !node_set_has(&hosts, number_of(node)))
+            continue;
+        if (works(node) && !node_set_has(&silent, node))
+            node_set_add(&voters, node);
+        else
+            absent++;
+    }
+    for (uint32_t node = 1; node <= world.count; node++)
+        watch_node(node, &voters, absent);
 }
 
 static bool has_late_commit(const struct fs *fs, uint64_t calm_time)
 {
+    const uint64_t limit = true_now() > impaired_at + LAGGARD_WAIT ? LATEST_COMMIT : LAGGARD_WAIT;
     EACH_OPEN_FILE (file, fs)
         if (file->commit_at && calm_time > 2 * LATEST_COMMIT &&
-            host_clocks((struct fs *)fs).monotonic > file->commit_at + LATEST_COMMIT)
+            host_clocks((struct fs *)fs).monotonic > file->commit_at + limit)
             return true;
     return false;
 }
 
-void service_note_call(struct observed_call call, uint64_t since_at, err_t err, bool may_wait)
+static void expect_that(bool holds, const char *sentence, struct observed_call call)
 {
-    const uint32_t node = machine_of(call.fs->node);
-    const uint64_t taken = true_now() - call.begun_at;
-    if (world.count > MACHINES_MAX)
-        return;
-    if (err == E_IO || taken > LONGEST_WAIT)
+    if (!holds)
+        violated(sentence, "on node %u after %llu ms", call.fs->node, (true_now() - call.begun_at) / MILLISECOND);
+}
+
+/* A write under a quota may wait for the stores' first count (docs/operations/quotas.md). */
+void service_note_call(struct observed_call call, uint64_t since_at, err_t err)
+{
+    const struct service *s = &services[machine_of(call.fs->node)];
+    const uint64_t now = true_now(), begun_at = larger(call.begun_at, call.fs->accounts->waits_until);
+    if (err == E_IO || now > begun_at + LONGEST_WAIT)
         watch_nodes();
-    if (err == E_IO && troubled_at[node] < since_at)
-        note(NEEDLESS_FAILURE, call.fs, taken);
-    if (err == E_IO && taken > LONGEST_FAILURE && paused_at[node] < call.begun_at && !may_wait)
-        note(LATE_FAILURE, call.fs, taken);
-    if (!err && taken > LONGEST_WAIT && slowed_at[node] < call.begun_at && !may_wait)
-        note(LONG_WAIT, call.fs, taken);
-    if (!counts[LATE_COMMIT] && has_late_commit(call.fs, true_now() - slowed_at[node]))
-        note(LATE_COMMIT, call.fs, taken);
+    if (err == E_IO) {
+        expect_that(s->troubled_at >= since_at, "a call fails only if its node cannot reach a majority", call);
+        expect_that(now <= larger(begun_at, s->hopeful_at) + LONGEST_FAILURE, "a call gives EIO after 20 to 30 seconds",
+                    call);
+    }
+    if (!err && s->slowed_at < call.begun_at)
+        expect_that(now <= begun_at + LONGEST_WAIT, "a write can wait for several seconds", call);
+    expect_that(!has_late_commit(call.fs, now - s->slowed_at), "other writes are committed after about a second", call);
 }
 
 void oracles_begin(void)
 {
     world.on_tick = watch_nodes;
-}
-
-void oracles_report(uint64_t seed)
-{
-    for (enum finding finding = 0; finding < FINDINGS; finding++)
-        if (counts[finding])
-            printf("seed %lu: reported: %u times not so: %s\n", seed, counts[finding], sentences[finding]);
 }

@@ -109,10 +109,20 @@ void file_put(struct file *file)
     release(file);
 }
 
+err_t file_end_step(struct file *file, uint64_t began_at, err_t err)
+{
+    if (err == E_IO && file->mutex.held && host_now() >= began_at + PATIENCE)
+        file->mutex.has_failed = true;
+    return err;
+}
+
 err_t file_refresh(struct file *file)
 {
     struct inode inode;
-    err_t err = inode_read(file->fs, file->id, &inode);
+    const uint64_t began_at = host_now();
+    if (file->mutex.has_failed)
+        return E_IO;
+    const err_t err = file_end_step(file, began_at, inode_read(file->fs, file->id, &inode));
     TRY(err == E_GONE ? E_NO_ENTRY : err);
     replace_inode(file, &inode);
     return E_OK;
@@ -123,8 +133,11 @@ err_t file_follow(struct file *file)
     struct value *value = NULL;
     if (id_is_alias(file->id) && file->inode.value->payload.bytes) /* nothing changes in a snapshot */
         return E_OK;
+    const uint64_t began_at = host_now();
+    if (file->mutex.has_failed)
+        return E_IO;
     if (!id_is_alias(file->id))
-        TRY(register_read_leased(file->fs, &file->id, 1, &value));
+        TRY(file_end_step(file, began_at, register_read_leased(file->fs, &file->id, 1, &value)));
     if (value)
         file_adopt(file, value);
     const bool is_current = value && value_same(value, file->inode.value); /* not so for an intent */
@@ -144,7 +157,10 @@ uint64_t file_size(const struct file *file, const struct inode *committed)
 static err_t repeat(struct file *file, err_t (*attempt)(struct file *, void *), void *context)
 {
     for (struct retry retry = WHILE_CONFLICTS;;) {
-        err_t err = attempt(file, context);
+        const uint64_t began_at = host_now();
+        if (file->mutex.has_failed)
+            return E_IO;
+        const err_t err = file_end_step(file, began_at, attempt(file, context));
         if (!err || err == E_IO || err == E_FULL)
             return err;
         uint64_t version = file->inode.value->history.version;

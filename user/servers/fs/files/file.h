@@ -167,7 +167,10 @@ err_t file_acquire_id(struct fs *fs, uint64_t id, struct file **file); /* possib
 struct file *file_acquire_unread(struct fs *fs, uint64_t id, uint32_t snapshot);
 void file_put(struct file *file);
 void file_adopt(struct file *file, struct value *value); /* if it is newer */
-err_t file_refresh(struct file *file);                   /* asks the replicas */
+/* Returns `err`. If the step has found no majority for PATIENCE, the steps that wait for the mutex fail too. Each would
+ * otherwise wait for that long again. */
+err_t file_end_step(struct file *file, uint64_t began_at, err_t err);
+err_t file_refresh(struct file *file); /* asks the replicas */
 /* Afterwards the file shows every commit of any node that had returned before the call. Under a read lease that needs
  * no message. A deleted inode keeps its last state. */
 err_t file_follow(struct file *file);

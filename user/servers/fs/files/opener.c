@@ -315,16 +315,19 @@ err_t opener_close(struct opener *o)
 {
     err_t err = E_OK;
     uint32_t term;
+    const uint64_t began_at = host_now();
     if (o->flags & OPEN_WRITE)
         err = opener_sync(o);
+    err_t last_err = err;
     forget(&o->last_write);
     forget(&o->last_append);
     if (!err && o->is_writer) /* ranks close a file without waiting for each other, and may then open it for reading */
-        (void)await_other_writers(o->file, &term); /* the writers of the other nodes learn of a failure */
+        last_err = await_other_writers(o->file, &term); /* the writers of the other nodes learn of a failure */
     ASSERT(o->file->permits.writers >= o->is_writer);
     if (o->is_writer)
         o->file->permits.writers--;
-    locks_release(enter(o), o->id);
+    (void)file_end_step(enter(o), began_at, last_err);
+    locks_release(o->file, o->id);
     if (o->file->reservation.opener == o->id)
         reservation_end(o->file);
     leave(o, E_OK);

@@ -103,35 +103,43 @@ static err_t judge_staged(struct fs *fs, const struct value *record, bool is_ove
 {
     const struct slice targets = targets_of(record);
     const struct packed_id *operation = slice_from(record->payload, sizeof pending + targets.bytes).at;
+    struct array ids = {0};
+    array_add(&ids, targets);
+    const size_t count = ids.bytes / sizeof(uint64_t);
+    struct value **values = allocate(count * sizeof(struct value *));
+    err_t err = register_read_many(fs, ids.at, count, values);
     *next = COMMITTED;
-    EACH (const struct packed_id, target, targets) {
-        struct value *value;
-        TRY(register_read(fs, target->id, &value));
-        const bool is_expected = value->history.changes[0].operation == operation++->id;
+    for (size_t i = 0; i < count && !err && *next == COMMITTED; i++) {
+        const struct value *value = values[i];
+        const bool is_expected = value->history.changes[0].operation == operation[i].id;
         if (transaction_of(value) != record->id)
             *next = is_expected ? STAGED : DELETED;
         if (is_expected && is_overdue) /* an expected intent is a committed one */
-            register_swap(fs, value, record_if_committed(value), UNSEEN, NULL);
-        value_drop(value);
-        if (*next != COMMITTED)
-            break;
+            err = register_swap(fs, value, record_if_committed(value), UNSEEN, NULL);
     }
-    return E_OK;
+    for (size_t i = 0; i < count; i++)
+        value_drop(values[i]);
+    release(values);
+    array_free(&ids);
+    return err;
 }
 
-/* Tries to commit or abort, if the rules allow it. The next read tells who won. */
-static err_t try_to_decide(struct fs *fs, const struct value *record, bool is_overdue)
+/* Tries to commit or abort, if the rules allow it. `state` changes if that succeeds. */
+static err_t try_to_decide(struct fs *fs, const struct value *record, bool is_overdue, enum state *state)
 {
     enum state next = is_overdue ? DELETED : PENDING;
-    if (state_of(record) == STAGED)
+    if (*state == STAGED)
         TRY(judge_staged(fs, record, is_overdue, &next));
+    if (next != COMMITTED && next != DELETED)
+        return E_OK;
     if (next == COMMITTED && !is_overdue && handover_request(fs, record) != E_OK)
         return E_OK;
     struct buffer *payload = next == COMMITTED ? encode_commit(record) : NULL;
-    if (next == COMMITTED || next == DELETED)
-        register_swap(fs, record, buffer_slice(payload), HOUSEKEEPING, NULL);
+    const err_t err = register_swap(fs, record, buffer_slice(payload), HOUSEKEEPING, NULL);
     buffer_drop(payload);
-    return E_OK;
+    if (!err)
+        *state = next;
+    return err;
 }
 
 static err_t await_outcome(struct fs *fs, uint64_t id, bool *committed)
@@ -141,19 +149,21 @@ static err_t await_outcome(struct fs *fs, uint64_t id, bool *committed)
     do {
         struct value *record;
         TRY(register_read(fs, id, &record));
-        *committed = state_of(record) == COMMITTED;
-        const bool is_decided = *committed || state_of(record) == DELETED;
+        enum state state = state_of(record);
         err_t err = E_OK;
-        if (!is_decided)
-            err = try_to_decide(fs, record, host_now() >= abort_at);
+        if (state != COMMITTED && state != DELETED)
+            err = try_to_decide(fs, record, host_now() >= abort_at, &state);
         value_drop(record);
-        if (err || is_decided)
-            return err;
+        *committed = state == COMMITTED;
+        if (state == COMMITTED || state == DELETED)
+            return E_OK;
+        if (!err || err == E_CONFLICT)
+            retry.deadline = host_now() + PATIENCE;
     } while (retry_again(&retry));
     return E_IO;
 }
 
-/* A conflict means that somebody else has replaced the intent. E_BUSY: somebody else is about to. */
+/* After a conflict or an undecided swap the intent is gone too. E_BUSY: somebody else is about to. */
 static err_t resolve(struct fs *fs, const struct value *intent, bool gives_way)
 {
     bool committed;
@@ -162,8 +172,10 @@ static err_t resolve(struct fs *fs, const struct value *intent, bool gives_way)
     TRY(await_outcome(fs, transaction_of(intent), &committed));
     if (gives_way && handover_request(fs, intent) != E_OK)
         return E_BUSY;
-    err_t err = register_swap(fs, intent, outcome_of_intent(intent, committed), HOUSEKEEPING, NULL);
-    return err == E_CONFLICT ? E_OK : err;
+    struct swap swap = {.expected = intent, .payload = outcome_of_intent(intent, committed)};
+    register_swap_many(fs, &swap, 1);
+    value_drop(swap.result);
+    return swap.err == E_CONFLICT || swap.is_undecided ? E_OK : swap.err;
 }
 
 err_t record_read(struct fs *fs, uint64_t id, struct value **value)

@@ -2,6 +2,8 @@
 #include "peers/rpc.h"
 
 #define PING_INTERVAL (SECOND / 2)
+#define PEAK_MEMORY   (30 * SECOND) /* in which a peak falls to about a third */
+#define PEAK_MAX      SECOND        /* so that one pause is forgotten in about that time */
 
 struct peer *fs_peer(struct fs *fs, uint32_t node)
 {
@@ -49,21 +51,49 @@ uint64_t rpc_patience(struct fs *fs, uint32_t node)
     return smaller(larger(2 * fs_peer(fs, node)->round_trip, HEDGE_DELAY), RPC_PATIENCE / 2);
 }
 
-uint64_t rpc_quorum_patience(struct fs *fs, uint64_t id)
+/* A call that is late counts already. */
+static uint64_t peak_of(struct fs *fs, uint32_t node)
+{
+    const struct peer *peer = fs_peer(fs, node);
+    if (!peer->timed_call)
+        return peer->peak;
+    return larger(peer->peak, smaller(host_now() - peer->timed_at, PEAK_MAX));
+}
+
+/* The greatest measure of all replicas but one. */
+static uint64_t of_quorum(struct fs *fs, uint64_t id, uint64_t (*measure)(struct fs *, uint32_t))
 {
     const struct placement placement = roster_place(fs->roster, id);
-    uint64_t longest = 0, second = HEDGE_DELAY;
+    uint64_t greatest = 0, second = 0;
     for (uint32_t i = 0; i < placement.count; i++) {
-        const uint64_t patience = rpc_patience(fs, placement.replicas[i].node);
-        second = larger(second, smaller(longest, patience));
-        longest = larger(longest, patience);
+        const uint64_t value = measure(fs, placement.replicas[i].node);
+        second = larger(second, smaller(greatest, value));
+        greatest = larger(greatest, value);
     }
     return second;
 }
 
+uint64_t rpc_quorum_patience(struct fs *fs, uint64_t id)
+{
+    return larger(of_quorum(fs, id, rpc_patience), HEDGE_DELAY);
+}
+
+uint64_t rpc_quorum_peak(struct fs *fs, uint64_t id)
+{
+    return of_quorum(fs, id, peak_of);
+}
+
+bool rpc_is_slow(struct fs *fs, uint32_t node, uint64_t id)
+{
+    if (peak_of(fs, node) <= HEDGE_DELAY || !fs->roster)
+        return false;
+    rpc_ping(fs, node); /* since other requests now avoid it */
+    return peak_of(fs, node) > 2 * rpc_quorum_peak(fs, id);
+}
+
 bool rpc_lags(struct fs *fs, uint32_t node, uint64_t id)
 {
-    return node_set_has(&fs->rpc->suspects, node) || rpc_patience(fs, node) > 2 * rpc_quorum_patience(fs, id);
+    return node_set_has(&fs->rpc->suspects, node) || rpc_is_slow(fs, node, id);
 }
 
 bool rpc_is_silent(struct fs *fs, uint32_t node)
@@ -75,8 +105,8 @@ bool rpc_is_silent(struct fs *fs, uint32_t node)
 /* The other requests may wait for a third server. */
 static bool is_prompt(enum rpc_op op)
 {
-    return op == RPC_ROSTER || op == RPC_HAND_OVER || op == RPC_GET || op == RPC_READ_LEASED ||
-           (op >= RPC_READ && op <= RPC_ACCEPT_GROWTH);
+    return op == RPC_ROSTER || op == RPC_HAND_OVER || op == RPC_GET || op == RPC_READ_LEASED || op == RPC_READ ||
+           op == RPC_PREPARE;
 }
 
 static void note_call(struct peer *peer, const struct rpc_header *header)
@@ -99,6 +129,9 @@ static void note_reply(struct peer *peer, uint64_t call)
     const uint64_t weight = taken < peer->round_trip ? 2 : 4;
     peer->round_trip = (peer->round_trip * (weight - 1) + taken) / weight;
     peer->timed_call = 0;
+    const uint64_t kept_ms = (PEAK_MEMORY - smaller(host_now() - peer->measured_at, PEAK_MEMORY)) / MILLISECOND;
+    peer->peak = larger(peer->peak * kept_ms / (PEAK_MEMORY / MILLISECOND), smaller(taken, PEAK_MAX));
+    peer->measured_at = host_now();
 }
 
 void rpc_start(struct fs *fs, struct call *call, struct event *answered, uint32_t node, struct rpc_header header,
@@ -130,14 +163,14 @@ void rpc_ping(struct fs *fs, uint32_t node)
     rpc_notify(fs, node, header, NULL);
 }
 
-err_t rpc_wait_unless_silent(struct fs *fs, struct call *call)
+err_t rpc_wait_unless_lagging(struct fs *fs, struct call *call, uint64_t id)
 {
     const uint64_t deadline = host_now() + RPC_PATIENCE;
     (void)rpc_wait(call, host_now() + HEDGE_DELAY);
     while (call->pending && host_now() < deadline) {
         rpc_ping(fs, call->node);
         (void)rpc_wait(call, smaller(deadline, host_now() + rpc_patience(fs, call->node)));
-        if (rpc_is_silent(fs, call->node))
+        if (rpc_is_silent(fs, call->node) || rpc_is_slow(fs, call->node, id))
             break;
     }
     if (call->pending)
@@ -188,6 +221,7 @@ void rpc_end(struct fs *fs, struct call *call)
 void rpc_peer_failed(struct fs *fs, uint32_t node)
 {
     node_set_add(&fs->rpc->suspects, node);
+    fs_peer(fs, node)->timed_call = 0;
     fs->rpc->missed_write |= !fs_is_client(fs, node);
     for (struct call *call = fs->rpc->pending; call; call = call->next)
         if (call->node == node)

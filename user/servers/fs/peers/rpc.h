@@ -3,6 +3,8 @@
  *   - A reply is matched by the call's id. One that comes after rpc_cancel or rpc_end is dropped.
  *   - A replica that rejects an epoch exchanges rosters with the caller, so both end up with the newer one.
  *   - One call at a time to each node is timed. The *patience* with that node follows those round trips.
+ *   - Its *peak* is the longest of its recent round trips. It is *slow* if that exceeds HEDGE_DELAY, and twice the peak
+ *     of a quorum. So a lossy link is slow too, and nobody is slow where all are.
  *   - A node is *silent* from the first call after its last reply. */
 #pragma once
 
@@ -40,6 +42,7 @@ struct call {
 /* What a server remembers about another node. */
 struct peer {
     uint64_t round_trip; /* smoothed */
+    uint64_t peak, measured_at;
     uint64_t timed_call, timed_at;
     uint64_t silent_since, pinged_at;          /* the first is 0 after a reply */
     uint64_t suspected_since, suspected_until; /* see quorum/probes.h */
@@ -74,8 +77,10 @@ void rpc_set_suspect(struct fs *fs, uint64_t store, bool is_suspect);
 
 /* How long a request that waits for nobody else may take, before it is worth going on without that node. */
 uint64_t rpc_patience(struct fs *fs, uint32_t node);
-uint64_t rpc_quorum_patience(struct fs *fs, uint64_t id); /* with all replicas of the object but the slowest */
-/* Whether the node is a suspect, or much slower than that quorum. Work that another can do then passes it over. */
+uint64_t rpc_quorum_patience(struct fs *fs, uint64_t id);    /* with all replicas of the object but the slowest */
+uint64_t rpc_quorum_peak(struct fs *fs, uint64_t id);        /* the same for the peak */
+bool rpc_is_slow(struct fs *fs, uint32_t node, uint64_t id); /* against that quorum */
+/* Whether the node is a suspect, or slow. Work that another can do then passes it over. */
 bool rpc_lags(struct fs *fs, uint32_t node, uint64_t id);
 /* Whether the node has been silent for much longer than the patience with it. */
 bool rpc_is_silent(struct fs *fs, uint32_t node);
@@ -84,8 +89,8 @@ void rpc_ping(struct fs *fs, uint32_t node); /* lets it end its silence */
 void rpc_start(struct fs *fs, struct call *call, struct event *answered, uint32_t node, struct rpc_header header,
                struct buffer *body);
 err_t rpc_wait(struct call *call, uint64_t deadline);
-/* For a request that may wait for others. It ends early if the node falls silent, which then becomes a suspect. */
-err_t rpc_wait_unless_silent(struct fs *fs, struct call *call);
+/* For a request that may wait for others. It ends early if the node is silent or slow, which makes it a suspect. */
+err_t rpc_wait_unless_lagging(struct fs *fs, struct call *call, uint64_t id);
 /* Sends the request again, which must do no harm. The reply to either ends the call. */
 void rpc_repeat(struct fs *fs, struct call *call, struct rpc_header header, struct buffer *body);
 void rpc_cancel(struct fs *fs, const struct call *call); /* keeps a reply that has come */

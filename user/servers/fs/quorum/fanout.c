@@ -37,7 +37,7 @@ static uint64_t distance(const struct fanout *f, uint32_t replica)
 {
     const uint32_t node = f->placement.replicas[replica].node;
     const uint64_t joining = !(f->placement.config.current >> replica & 1);
-    const uint64_t slowness = (rpc_patience(f->fs, node) - 1) / HEDGE_DELAY;
+    const uint64_t slowness = rpc_is_slow(f->fs, node, f->header.object);
     return (uint64_t)suspect(f, replica) << 49 | joining << 48 | slowness << 32 | (node - f->fs->node);
 }
 
@@ -71,7 +71,7 @@ uint32_t fanout_expected(const struct fanout *f)
 {
     uint32_t replicas = 0;
     for (uint32_t i = 0; i < f->placement.count; i++)
-        if (f->calls[i].pending && !suspect(f, i))
+        if (f->calls[i].pending && !suspect(f, i) && !rpc_is_slow(f->fs, f->calls[i].node, f->header.object))
             replicas |= 1u << i;
     return replicas;
 }

@@ -126,6 +126,8 @@ err_t lease_find_servers(struct fs *fs, struct node_set *servers, struct node_se
     }
     array_free(&nodes);
     TRY(err);
+    if (!node_set_has(servers, fs->node) && !node_set_has(lost, fs->node)) /* the table is empty after a start */
+        return E_AGAIN;
     struct node_set unheard = *lost;
     TRY(lease_keep_holders(fs, &unheard));
     node_set_unite(servers, &unheard);

@@ -3,9 +3,21 @@
 
 #define WAIT_LIMIT    (RPC_PATIENCE / 2) /* of one request */
 #define CHANGE_PHASES 5u                 /* that a change takes, each within the patience with a replica */
+#define STARVED_TIME  (PATIENCE / 2)
 #define KEEPER_TICK   (SECOND / 4)
 
 _Static_assert(WAIT_LIMIT + 2 * KEEPER_TICK < RPC_PATIENCE, "a keeper answers in time");
+
+struct PACKED queue_request {
+    uint64_t front_time;
+    uint64_t age; /* of its operation */
+};
+
+struct waiter {
+    struct envelope *request;
+    uint64_t front_time, rejected_at;
+    int64_t since; /* when its operation first queued, which may be before this server started */
+};
 
 struct place {
     uint64_t id, until;
@@ -17,20 +29,22 @@ struct kept_queue {
     uint64_t id;
     uint32_t front; /* the node, or 0 */
     uint64_t front_call, front_until;
-    struct queue newer, older; /* requests that came since `aged_at`, and before */
-    uint64_t aged_at;
+    struct waiter granted; /* without its request */
+    struct array waiters;  /* the oldest operation last */
 };
 
 /* ---- the caller ---- */
 
-static err_t ask(struct fs *fs, uint32_t keeper, uint64_t id, uint64_t front_time, struct queue_places *places)
+static err_t ask(struct fs *fs, uint32_t keeper, uint64_t id, struct queue_places *places)
 {
     struct call call;
     struct event answered = {0};
-    struct buffer *body = buffer_join(SLICE_OF(front_time), NO_BYTES);
+    const uint64_t phase = larger(rpc_quorum_patience(fs, id), 2 * rpc_quorum_peak(fs, id));
+    const struct queue_request request = {CHANGE_PHASES * phase, host_now() - places->since};
+    struct buffer *body = buffer_join(SLICE_OF(request), NO_BYTES);
     rpc_start(fs, &call, &answered, keeper, (struct rpc_header){.op = RPC_QUEUE, .object = id}, body);
     buffer_drop(body);
-    const err_t err = rpc_wait_unless_silent(fs, &call);
+    const err_t err = rpc_wait_unless_lagging(fs, &call, id);
     const struct place place = {id, host_now() + FRONT_TIME, call.id, keeper};
     if (!err) {
         array_add(&places->held, SLICE_OF(place));
@@ -59,6 +73,12 @@ void queues_leave(struct fs *fs, struct queue_places *places)
 {
     leave_from(fs, places, 0);
     array_free(&places->held);
+    places->since = 0;
+}
+
+bool queues_has_others(const struct fs *fs, const struct queue_places *places)
+{
+    return fs->queues->fronts.bytes / sizeof(uint64_t) > places->held.bytes / sizeof(struct place);
 }
 
 bool queues_await_front(struct fs *fs, struct queue_places *places, uint64_t id)
@@ -71,11 +91,13 @@ bool queues_await_front(struct fs *fs, struct queue_places *places, uint64_t id)
     if (ids_contain(array_slice(&fs->queues->fronts), id) || !fs_has_level(fs, LEVEL_MANY_NODES))
         return false;
     const struct placement placement = roster_place(fs->roster, id);
+    if (!places->since)
+        places->since = host_now();
     for (uint32_t i = 0; i < placement.count; i++) {
         const uint32_t keeper = placement.replicas[i].node;
         err_t err = E_AGAIN;
         while (err == E_AGAIN && !rpc_lags(fs, keeper, id))
-            err = ask(fs, keeper, id, CHANGE_PHASES * rpc_quorum_patience(fs, id), places);
+            err = ask(fs, keeper, id, places);
         if (!err)
             return true;
     }
@@ -121,46 +143,66 @@ err_t queues_admit(struct fs *fs, struct queue_places *places, const struct valu
 
 /* ---- the keeper ---- */
 
-/* For a request that waits, or NULL. Release 0.7 sends no time. */
-static void shorten_front_time(struct kept_queue *q, const struct envelope *request)
+/* Release 0.7 sends no body. */
+static struct waiter waiter_of(struct envelope *envelope)
 {
-    uint64_t front_time;
-    if (request && slice_get(buffer_slice(request->body), &front_time, sizeof front_time))
-        q->front_until = smaller(q->front_until, host_now() + smaller(front_time, FRONT_TIME));
+    struct queue_request request = {.front_time = FRONT_TIME};
+    (void)slice_get(buffer_slice(envelope->body), &request, sizeof request);
+    return (struct waiter){envelope, smaller(request.front_time, FRONT_TIME), host_now() + WAIT_LIMIT,
+                           (int64_t)(host_now() - request.age)};
+}
+
+/* Rule 2. */
+static void shorten_front_time(struct fs *fs, struct kept_queue *q, uint64_t time)
+{
+    if (!q->front)
+        return;
+    if (q->granted.front_time > 2 * time || rpc_is_slow(fs, q->front, q->id))
+        time = q->granted.since + (int64_t)STARVED_TIME < (int64_t)host_now() ? FRONT_TIME : HEDGE_DELAY;
+    q->front_until = smaller(q->front_until, host_now() + time);
 }
 
 static void advance(struct fs *fs, struct kept_queue *q)
 {
-    struct envelope *request;
     if (q->front && host_now() >= q->front_until && q->front != fs->node)
         node_set_add(&fs->rpc->suspects, q->front);
     if (host_now() >= q->front_until || node_set_has(&fs->rpc->suspects, q->front))
         q->front = 0;
-    while (!q->front && (q->older.first || q->newer.first)) {
-        request = queue_pop(q->older.first ? &q->older : &q->newer);
-        if (!node_set_has(&fs->rpc->suspects, request->node)) {
-            q->front = request->node;
-            q->front_call = request->header.call;
+    while (!q->front && q->waiters.bytes) {
+        q->waiters.bytes -= sizeof q->granted;
+        const struct waiter *next = (const struct waiter *)q->waiters.at + q->waiters.bytes / sizeof *next;
+        if (!node_set_has(&fs->rpc->suspects, next->request->node)) {
+            q->front = next->request->node;
+            q->front_call = next->request->header.call;
             q->front_until = host_now() + FRONT_TIME;
-            shorten_front_time(q, q->older.first ? q->older.first : q->newer.first);
+            q->granted = *next;
         }
-        rpc_reply(fs, request, q->front ? E_OK : E_AGAIN, NULL);
+        if (q->waiters.bytes)
+            shorten_front_time(fs, q, next[-1].front_time);
+        rpc_reply(fs, next->request, q->front ? E_OK : E_AGAIN, NULL);
     }
-    if (host_now() < q->aged_at + WAIT_LIMIT / 2)
-        return;
-    for (request = queue_pop(&q->older); request; request = queue_pop(&q->older))
-        rpc_reply(fs, request, E_AGAIN, NULL);
-    q->older = q->newer;
-    q->newer = (struct queue){0};
-    q->aged_at = host_now();
+}
+
+static void reject_overdue(struct fs *fs, struct kept_queue *q)
+{
+    struct waiter *kept = q->waiters.at;
+    EACH (const struct waiter, waiter, q->waiters) {
+        if (host_now() < waiter->rejected_at)
+            *kept++ = *waiter;
+        else
+            rpc_reply(fs, waiter->request, E_AGAIN, NULL);
+    }
+    q->waiters.bytes = (size_t)(kept - (struct waiter *)q->waiters.at) * sizeof *kept;
 }
 
 static void drop_unused(struct array *queues)
 {
     struct kept_queue *kept = queues->at;
-    EACH (const struct kept_queue, q, *queues) {
+    EACH (struct kept_queue, q, *queues) {
         if (q->front)
             *kept++ = *q;
+        else
+            array_free(&q->waiters);
     }
     queues->bytes = (size_t)(kept - (struct kept_queue *)queues->at) * sizeof *kept;
 }
@@ -171,6 +213,7 @@ static void keeper_task(struct fs *fs, void *unused)
          pause_for(KEEPER_TICK)) {
         EACH (struct kept_queue, q, fs->queues->kept) {
             advance(fs, q);
+            reject_overdue(fs, q);
             idle_until = host_now() + PATIENCE;
         }
         drop_unused(&fs->queues->kept);
@@ -180,7 +223,7 @@ static void keeper_task(struct fs *fs, void *unused)
 
 static struct kept_queue *find_queue(struct fs *fs, uint64_t id)
 {
-    const struct kept_queue first = {.id = id, .aged_at = host_now()};
+    const struct kept_queue first = {.id = id};
     EACH (struct kept_queue, q, fs->queues->kept) {
         if (q->id == id)
             return q;
@@ -193,8 +236,12 @@ void queues_serve(struct fs *fs, struct envelope *request)
     struct kept_queue *q = find_queue(fs, request->header.object);
     node_set_remove(&fs->rpc->suspects, request->node);
     if (request->header.call) {
-        shorten_front_time(q, request);
-        queue_push(&q->newer, request);
+        const struct waiter waiter = waiter_of(request), *others = q->waiters.at;
+        size_t younger = 0;
+        while (younger < q->waiters.bytes / sizeof waiter && others[younger].since > waiter.since)
+            younger++;
+        array_insert(&q->waiters, younger * sizeof waiter, SLICE_OF(waiter));
+        shorten_front_time(fs, q, waiter.front_time);
     } else {
         if (slices_equal(buffer_slice(request->body), SLICE_OF(q->front_call)))
             q->front = 0;

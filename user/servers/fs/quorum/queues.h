@@ -3,12 +3,13 @@
  *
  * 1. The queue is on the first of the register's replicas that does not lag, its *keeper*, and only in memory.
  * 2. One server at a time is at the *front*, until it leaves or for FRONT_TIME. Its tasks share that place. Each
- * request says how long a change may take by its server's round trips, and waits no longer for one front. So a slow
- * server is passed over while fast ones want the register.
+ *    request says how long a change may take by its server's round trips, and waits no longer for one front. It waits
+ *    only briefly for a much slower server, unless that one is *starved*: its operation has queued for long.
  * 3. A register's last writer need not queue until another server has asked it for its promise (handover.c).
  * 4. An operation takes its places in the order of the registers' ids, so two operations never wait for each other.
- * 5. The keeper rejects a request before the caller would take it for silent. The caller then queues again.
- *    A server that has overstayed or failed loses all its places in that way.
+ * 5. The keeper rejects a request before the caller would take it for silent. The caller then queues again, and
+ *    loses nothing, since the oldest operation is next. The requests of a server that has overstayed or failed are
+ *    rejected too.
  * 6. Safety does not depend on queues. A server that reaches no keeper goes on without a place. */
 #pragma once
 
@@ -19,6 +20,7 @@
 /* Those of one operation, which keeps them from one attempt to the next. Zeroed, it is in no queue. */
 struct queue_places {
     struct array held; /* see queues.c */
+    uint64_t since;    /* when it first queued */
 };
 
 struct queues {
@@ -33,4 +35,5 @@ err_t queues_admit(struct fs *fs, struct queue_places *places, const struct valu
 /* Blocks until this server is at the front of that register's queue. Returns whether it has got a new place. */
 bool queues_await_front(struct fs *fs, struct queue_places *places, uint64_t id);
 void queues_leave(struct fs *fs, struct queue_places *places);
+bool queues_has_others(const struct fs *fs, const struct queue_places *places); /* places of this server */
 void queues_serve(struct fs *fs, struct envelope *request); /* takes the request, and does not block */

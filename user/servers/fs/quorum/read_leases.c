@@ -17,7 +17,8 @@
  *    grantor need not recall them, unless the server has asked for another lease since it sent the accept.
  * 7. Leases are not stored. A store that may have granted some under another server accepts nothing for one lifetime.
  * 8. A lease holds in one epoch. While the members change, a store counts as swept only once the leases of earlier
- *    epochs have ended. The quorum of every valid lease therefore intersects every quorum that can choose a value. */
+ *    epochs have ended. The quorum of every valid lease therefore intersects every quorum that can choose a value.
+ * 9. A holder that was slow to release a lease gets no new ones for a while, since each would hold up a writer. */
 #include "quorum/register.h"
 #include "store/grantor.h"
 

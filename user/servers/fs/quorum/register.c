@@ -8,7 +8,8 @@
  *   - A change that a snapshot has overtaken is first made impossible, like one that conflicts, and then begun anew.
  *     A joint change that any epoch has overtaken is made impossible too, and ends as a conflict.
  *   - A proposal that was outbid queues for its next attempt, unless its value may have been accepted. The history
- *     tells of that only until 16 other servers have written. */
+ *     tells of that only until 16 other servers have written. It does not queue while its server holds another place,
+ * since the places would be out of order. */
 #include "quorum/register.h"
 #include "quorum/chunk.h"
 #include "quorum/garbage.h"
@@ -45,7 +46,7 @@ struct proposal {
     struct conditions conditions;
     struct versioning versioning;
     bool unused_id, has_missed_cut;
-    bool was_outbid;          /* in its last phase, among a quorum that answers */
+    bool was_outbid;          /* by a ballot or an epoch, in its last phase, among a quorum that answers */
     bool follows;             /* another one in its batch */
     uint32_t sent;            /* accepts of the new value that a replica may have taken */
     struct paxos_ballot only; /* as in struct swap */
@@ -144,7 +145,8 @@ static void begin_phase(struct proposal *p, enum phase phase, enum rpc_op op, st
 static void end_phase(struct proposal *p)
 {
     const struct fanout *f = &p->requests;
-    const uint32_t granted = fanout_with(f, E_OK), rejected = fanout_with(f, E_CONFLICT);
+    const uint32_t granted = fanout_with(f, E_OK),
+                   rejected = fanout_with(f, E_CONFLICT) | fanout_with(f, E_STALE_FENCE);
     p->was_outbid = rejected && !paxos_is_quorum(f->placement.config, granted) &&
                     paxos_is_quorum(f->placement.config, granted | rejected | fanout_expected(f));
     fanout_end(&p->requests);
@@ -193,7 +195,7 @@ static err_t await_votes(struct proposal *p)
 /* Blocks. If the register has been purged, only this tells that the change did not take effect. */
 static bool all_rejected(struct fanout *f)
 {
-    if (fanout_with(f, E_CONFLICT) && (fanout_with(f, E_CONFLICT) | fanout_pending(f)) == fanout_all(f))
+    if (fanout_with(f, E_CONFLICT) && (fanout_with(f, E_CONFLICT) | fanout_expected(f)) == fanout_all(f))
         fanout_wait_responsive(f, host_now() + fanout_patience(f));
     return fanout_with(f, E_CONFLICT) == fanout_all(f);
 }
@@ -328,9 +330,16 @@ static void claim_all(struct fs *fs, struct proposal *batch, size_t count)
     for (struct proposal *p = batch; p < batch + count; p++) {
         struct claim **link = find_claim(fs, p->id);
         ASSERT(!*link);
-        p->claim.id = p->id;
+        p->claim = (struct claim){.id = p->id};
         *link = &p->claim;
     }
+}
+
+static void unclaim_all(struct fs *fs, const struct proposal *batch, size_t count)
+{
+    for (const struct proposal *p = batch; p < batch + count; p++)
+        *find_claim(fs, p->id) = p->claim.next;
+    host_wake(&fs->registers->unclaimed);
 }
 
 /* Blocks. Returns whether a proposal needs another attempt. */
@@ -372,10 +381,15 @@ static bool await_next_attempt(struct proposal *batch, size_t count, struct retr
         p->claim.lacks_quorum = p->err == E_AGAIN && !p->was_outbid;
         is_contended &= !p->claim.lacks_quorum;
     }
-    if (is_contended && count == 1 && !batch->sent)
+    if (is_contended && count == 1 && !batch->sent && !queues_has_others(batch->fs, places)) {
+        unclaim_all(batch->fs, batch, count); /* the server at the front may need the claim, or the promise */
         (void)queues_await_front(batch->fs, places, batch->id);
-    else if (retry->attempts > 1)
+        claim_all(batch->fs, batch, count);
+    } else if (retry->attempts > 1) {
         give_way(batch, is_contended);
+    }
+    /* The rivals' rounds rise during a pause, so a ballot just above the known ones would be rejected each time. */
+    batch->fs->registers->round += (uint64_t)OVERTAKE_ROUNDS << 2 * smaller(retry->attempts, 6);
     if (is_contended)
         retry->deadline = host_now() + PATIENCE;
     return retry_again(retry);
@@ -401,12 +415,10 @@ static void propose(struct fs *fs, struct proposal *batch, size_t count, uint64_
                 if (!p->err)
                     begin_phase(p, PHASE_PREPARE, RPC_PREPARE, register_new_ballot(fs), NO_BYTES);
             }
-    for (p = batch; p < end; p++) {
-        *find_claim(fs, p->id) = p->claim.next;
+    for (p = batch; p < end; p++)
         if (p->err == E_AGAIN)
             p->err = E_IO;
-    }
-    host_wake(&fs->registers->unclaimed);
+    unclaim_all(fs, batch, count);
     queues_leave(fs, &places);
 }
 
@@ -595,7 +607,7 @@ static err_t await_agreement(struct fanout *f, struct value *known, struct value
     const uint64_t deadline = host_now() + fanout_patience(f);
     do
         err = take_agreed(f, known, value);
-    while (err == E_AGAIN && fanout_wait(f, deadline));
+    while (err == E_AGAIN && fanout_expected(f) && fanout_wait(f, deadline));
     return err;
 }
 

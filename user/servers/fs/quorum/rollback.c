@@ -2,8 +2,12 @@
  *
  * A store that was rolled back to a time after its last mark does not know it (store/mark.c). That is harmless if every
  * quorum with that store has another one that voted, as it has when all replicas did. Otherwise the voters are marked
- * before their votes are used. */
+ * before their votes are used.
+ *
+ * A voter may be cut off from Raft. The proposer then asks for its stamp, and raises the mark itself. That counts only
+ * if the store is still in the same series afterwards, since a mount before that has compared an older mark. */
 #include "quorum/fanout.h"
+#include "store/store.h"
 
 #define STRAGGLER_DELAY (50 * MILLISECOND) /* beyond twice the time that the quorum took */
 
@@ -22,19 +26,56 @@ static uint32_t marked(const struct fanout *marks)
     return fanout_with(marks, E_OK) | fanout_with(marks, E_NOT_SUPPORTED);
 }
 
+/* Blocks. 0 if the voter does not tell. */
+static uint64_t stamp_of(const struct fanout *marks, uint32_t voter)
+{
+    struct call call;
+    struct event answered = {0};
+    struct rpc_header header = marks->header;
+    uint64_t stamp = 0;
+    header.op = RPC_STAMP;
+    header.store = marks->placement.replicas[voter].store;
+    rpc_start(marks->fs, &call, &answered, marks->placement.replicas[voter].node, header, marks->body);
+    if (rpc_wait(&call, marks->started + RPC_PATIENCE) == E_OK)
+        (void)slice_get(buffer_slice(call.reply), &stamp, sizeof stamp);
+    rpc_end(marks->fs, &call);
+    return stamp;
+}
+
+/* Blocks. */
+static bool mark_by_proxy(const struct fanout *marks, uint32_t voter)
+{
+    uint64_t revision = 0;
+    const uint64_t stamp = stamp_of(marks, voter);
+    if (!stamp || mark_raise(marks->fs, marks->placement.replicas[voter].store, stamp, &revision) != E_OK)
+        return false;
+    return stamp_of(marks, voter) >> SERIES_BITS == stamp >> SERIES_BITS;
+}
+
+/* Blocks. Returns whether a quorum is marked, with the voters in `by_proxy`. */
+static bool await_marks(struct fanout *marks, uint32_t by_proxy, uint64_t patience)
+{
+    while (!paxos_is_quorum(marks->placement.config, marked(marks) | by_proxy))
+        if (!fanout_wait(marks, marks->started + patience))
+            return false;
+    return true;
+}
+
 err_t fanout_outlast_rollback(struct fanout *f, struct paxos_acceptor vote)
 {
     struct fanout marks;
-    if (!survives_a_rollback(f))
+    uint32_t by_proxy = 0;
+    if (!survives_a_rollback(f) && fanout_expected(f))
         fanout_wait_responsive(f, host_now() + smaller(host_now() - f->started + STRAGGLER_DELAY, fanout_patience(f)));
     if (survives_a_rollback(f))
         return E_OK;
     fanout_begin(&marks, f->fs, RPC_MARK, f->header.object, buffer_join(SLICE_OF(vote), NO_BYTES));
     fanout_send(&marks, marks.header.epoch == f->header.epoch ? fanout_with(f, E_OK) : 0);
-    while (!paxos_is_quorum(marks.placement.config, marked(&marks)) &&
-           fanout_wait(&marks, marks.started + RPC_PATIENCE))
-        continue;
-    bool lasts = paxos_is_quorum(marks.placement.config, marked(&marks)) || survives_a_rollback(f);
+    if (!await_marks(&marks, 0, 2 * fanout_patience(&marks)) && fs_has_level(f->fs, LEVEL_PROXY_MARKS))
+        for (uint32_t i = 0; i < marks.placement.count; i++)
+            if ((fanout_pending(&marks) | fanout_with(&marks, E_AGAIN)) >> i & 1 && mark_by_proxy(&marks, i))
+                by_proxy |= 1u << i;
+    const bool lasts = await_marks(&marks, by_proxy, RPC_PATIENCE) || survives_a_rollback(f);
     fanout_end(&marks);
     return lasts ? E_OK : E_AGAIN;
 }

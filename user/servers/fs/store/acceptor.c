@@ -140,6 +140,7 @@ static err_t vote(struct store *s, enum rpc_op op, struct stored *r, struct paxo
             return save(s, r, value, ROOM_RESERVE);
         return E_OK;
     case RPC_MARK:
+    case RPC_STAMP:
         return has_reached(r->acceptor, ballot, value) ? E_OK : E_CONFLICT;
     case RPC_PURGE:
         if (r->exists && paxos_compare(r->acceptor.accepted, ballot) <= 0)

@@ -4,7 +4,8 @@
 #include "store/grantor.h"
 #include "store/drives.h"
 
-#define SETS_SHARE  32u /* of the server's memory */
+#define SETS_SHARE  32u           /* of the server's memory */
+#define REST_TIME   (10 * SECOND) /* of a holder that was slow to release a lease */
 #define SLOTS_MIN   16u
 #define CALLS_APART (1u << 24)      /* at most, to count as calls of one incarnation */
 #define IDLE_HOLDER (3600 * SECOND) /* after which it is forgotten */
@@ -23,13 +24,14 @@ struct holder {
     uint64_t incarnation, serial;
     uint64_t last_call; /* the highest that got a lease */
     uint64_t until;
+    uint64_t rests_until; /* before which it gets no lease */
     struct id_set leased;
 };
 
 /* One that was sent during the holder's lifetime, and has no answer yet. */
 struct recall {
     uint32_t node;
-    uint64_t id, serial, until;
+    uint64_t id, serial, until, sent_at;
 };
 
 static uint64_t *slot_of(const struct id_set *set, uint64_t id)
@@ -87,7 +89,7 @@ static bool set_remove(struct id_set *set, uint64_t id)
 
 static void send_recall(struct fs *fs, struct holder *holder, uint64_t id)
 {
-    const struct recall recall = {holder->node, id, ++holder->serial, holder->until};
+    const struct recall recall = {holder->node, id, ++holder->serial, holder->until, host_now()};
     struct buffer *body = buffer_join(SLICE_OF(recall.serial), NO_BYTES);
     if (host_now() < holder->until)
         array_add(&fs->granted->recalls, SLICE_OF(recall));
@@ -148,6 +150,8 @@ uint64_t grantor_grant(struct drive *drive, const struct envelope *read)
         return 0;
     limit_memory(fs);
     struct holder *holder = holder_of(fs, read->node);
+    if (host_now() < holder->rests_until)
+        return 0;
     if (holder->incarnation != body.incarnation) {
         recall_from(fs, holder);
         holder->incarnation = body.incarnation;
@@ -209,8 +213,11 @@ uint64_t grantor_make_way(struct drive *drive, const struct envelope *request)
 void grantor_serve_release(struct fs *fs, const struct envelope *release)
 {
     EACH (struct recall, recall, fs->granted->recalls) {
-        if (recall->node == release->node && recall->serial == release->header.object)
-            recall->until = 0;
+        if (recall->node != release->node || recall->serial != release->header.object)
+            continue;
+        recall->until = 0;
+        if (host_now() > recall->sent_at + HEDGE_DELAY)
+            holder_of(fs, recall->node)->rests_until = host_now() + REST_TIME;
     }
     drop_ended_recalls(&fs->granted->recalls, host_now());
     EACH_DRIVE (drive, fs) {

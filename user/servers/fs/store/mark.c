@@ -12,13 +12,13 @@
  *    later if the store has used up its share of the node's rate of marks.
  * 4. A proposer asks for the mark at once if a forgotten vote could change its outcome (quorum/rollback.c). Other
  *    votes are on all replicas. Catch-up restores those, since a comparison also waits for the mark.
+ * 5. A proposer may raise the mark of a store that does not reach Raft. No write lowers a mark.
  *
  * A store needs no mark if it is in memory or has never been a member of a roster. If the key table is too full for
  * the mark, the store logs that and serves without this protection. */
 #include "store/drives.h"
 #include "store/store.h"
 
-#define SERIES_BITS   40 /* the low bits of a stamp count the syncs of one mount */
 #define QUIET_TIME    (SECOND / 10)
 #define MARK_COST     SECOND /* a node's marks are this far apart on average, to spare Raft */
 #define MARK_BURST    8u
@@ -28,9 +28,22 @@ struct marked {
     uint64_t store, stamp;
 };
 
+err_t mark_raise(struct fs *fs, uint64_t store, uint64_t stamp, uint64_t *revision)
+{
+    for (uint64_t mark = 0; mark < stamp;) {
+        err_t err = host_mark_put(fs, store, stamp, revision);
+        if (err != E_CONFLICT)
+            return err;
+        *revision = 0;
+        err = host_mark_get(fs, store, &mark, revision);
+        TRY(err == E_NOT_FOUND ? E_OK : err);
+    }
+    return E_OK;
+}
+
 static err_t put_mark(struct store *s)
 {
-    err_t err = host_mark_put(s->fs, s->id, s->durable_stamp);
+    err_t err = mark_raise(s->fs, s->id, s->durable_stamp, &s->mark_revision);
     if (err == E_FULL && !s->cannot_mark)
         host_log_warning(s->fs,
                          "the cluster's key table is full, so a rollback of the data partition would go unnoticed");
@@ -43,7 +56,7 @@ err_t mark_check(struct store *s)
     uint64_t mark = 0;
     if (s->in_memory)
         return E_OK;
-    err_t err = host_mark_get(s->fs, s->id, &mark);
+    err_t err = host_mark_get(s->fs, s->id, &mark, &s->mark_revision);
     if (err && err != E_NOT_FOUND)
         return E_AGAIN;
     if (err && !s->state.volume)

@@ -221,6 +221,12 @@ static err_t serve(struct store *s, const struct envelope *request, struct buffe
         return E_OK;
     case RPC_USAGE:
         return ledger_serve(s, buffer_slice(request->body), reply);
+    case RPC_STAMP:
+        TRY(acceptor_serve(s, request, reply));
+        store_sync(s);
+        buffer_drop(*reply);
+        *reply = buffer_join(SLICE_OF(s->durable_stamp), NO_BYTES);
+        return E_OK;
     case RPC_NOTES:
         return serve_notes(s, buffer_slice(request->body), reply);
     case RPC_SYNC:

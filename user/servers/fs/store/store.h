@@ -121,6 +121,7 @@ struct store {
     uint64_t last_transfer; /* when it ended; I/O workers do not count */
     uint32_t doubts_raised; /* rises with each new doubt and each mount */
     bool in_memory, failed;
+    uint64_t mark_revision; /* as last seen */
     bool cannot_mark, is_drained;
     bool inherited;                /* an earlier server formatted it */
     bool unmountable;              /* its superblocks are bad */
@@ -198,6 +199,9 @@ bool doubt_overlaps(const struct store *s, struct doubt range);
 void doubt_remove(struct store *s, struct doubt range);
 
 /* mark.c */
+#define SERIES_BITS 40 /* the low bits of a stamp count the syncs of one mount */
+/* Blocks. `revision` is the one that the last call has left, or 0. */
+err_t mark_raise(struct fs *fs, uint64_t store, uint64_t stamp, uint64_t *revision);
 err_t mark_check(struct store *s); /* blocks */
 void mark_task(struct fs *fs, void *drive);
 void mark_then_reply(struct drive *drive, struct envelope *reply); /* takes the reply */

@@ -65,7 +65,7 @@ static err_t send_part(struct file *file, uint32_t node, struct offer_part part,
     bytes.bytes = smaller(bytes.bytes, OFFER_PART_BYTES);
     struct buffer *body = buffer_join(SLICE_OF(part), bytes);
     rpc_start(fs, &call, &answered, node, (struct rpc_header){.op = RPC_OFFER, .object = file->id}, body);
-    const err_t err = rpc_wait_unless_silent(fs, &call);
+    const err_t err = rpc_wait_unless_lagging(fs, &call, file->id);
     take_verdict(file, buffer_slice(call.reply));
     if (!err && call.object & OFFER_PLACED)
         file->outcome->appended_at = call.object & ~OFFER_PLACED;

@@ -1,5 +1,6 @@
 /* Runs, validates and commits optimistic operations. */
 #include "files/names/view.h"
+#include "files/file.h"
 #include "files/history/frozen.h"
 #include "files/names/touches.h"
 #include "quorum/handover.h"
@@ -7,9 +8,10 @@
 #include "quorum/lease.h"
 #include "quorum/queues.h"
 
-#define DANGLING_ATTEMPTS 6u /* a reference to a missing inode is a race at first, then damage */
-#define SHORT_PATH_ITEMS  12u
-#define SPARE_ITEMS       8u
+#define DANGLING_ATTEMPTS  6u  /* a reference to a missing inode is a race at first, then damage */
+#define COMMIT_ROUND_TRIPS 12u /* that a commit can take after conflicts */
+#define SHORT_PATH_ITEMS   12u
+#define SPARE_ITEMS        8u
 
 struct view_item {
     struct inode inode;     /* first, so that it leads back to the item */
@@ -195,6 +197,17 @@ static err_t write_changes(const struct view *view, struct slice writes, struct 
     return record_swap(view->fs, change, other, NULL);
 }
 
+/* Other nodes wait for a recalled commit, and each change of the inode would make it start again. */
+static void yield_to_recall(struct fs *fs, uint64_t id)
+{
+    const struct file *file = file_find(fs, id);
+    if (!file || !file->permits.recallers.first)
+        return;
+    struct retry retry = retry_for(COMMIT_ROUND_TRIPS * rpc_quorum_peak(fs, id));
+    while (file && file->permits.recallers.first && retry_again(&retry))
+        file = file_find(fs, id);
+}
+
 /* The only writer of a file has mostly finished long ago. */
 err_t view_queue_for(struct view *view, struct inode *inode)
 {
@@ -211,6 +224,9 @@ err_t view_queue_for(struct view *view, struct inode *inode)
 /* An attempt that ends here has cost no flush. */
 static err_t queue_for_changed(struct view *view)
 {
+    for (struct view_item *item = view->items; item; item = item->next)
+        if (item->changed)
+            yield_to_recall(view->fs, item->inode.value->id);
     for (struct view_item *item = view->items; item; item = item->next)
         if (item->changed)
             TRY(view_queue_for(view, &item->inode));

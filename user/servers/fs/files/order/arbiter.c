@@ -163,6 +163,8 @@ static void give_permit(struct fs *fs, struct permit_table *table, struct envelo
         if (other->node != envelope->node && excludes_whole(other, request.access))
             is_whole = false;
     }
+    const bool is_recalled = !is_whole && request.term != NO_TERM && host_now() < table->contended_until &&
+                             rpc_is_slow(fs, envelope->node, table->id);
     struct permit_holder *holder = holder_of(table, envelope->node);
     if (is_newer(request.batch, holder)) {
         holder->batch = request.batch;
@@ -175,9 +177,10 @@ static void give_permit(struct fs *fs, struct permit_table *table, struct envelo
     ASSERT(is_whole || request.access != PERMIT_APPEND);
     if (is_whole)
         holder->whole |= request.access;
-    else if (request.access == PERMIT_WRITE)
+    else if (request.access == PERMIT_WRITE && !is_recalled)
         add_range(holder, request.range);
-    const struct permit_reply reply = {holder->whole, has_waited, table->term, host_now() >= table->shared_until};
+    const struct permit_reply reply = {holder->whole, has_waited, table->term, host_now() >= table->shared_until,
+                                       is_recalled};
     rpc_reply(fs, envelope, E_OK, buffer_join(SLICE_OF(reply), NO_BYTES));
 }
 
@@ -209,6 +212,14 @@ static bool has_lost_lease(struct fs *fs, uint32_t node)
     return lease_keep_holders(fs, &nodes) == E_OK && node_set_is_empty(&nodes);
 }
 
+/* Blocks. A slow writer would need a dozen round trips for that. */
+static void resolve_intent(struct fs *fs, uint64_t id)
+{
+    struct value *value;
+    if (record_read(fs, id, &value) == E_OK)
+        value_drop(value);
+}
+
 /* Blocks. E_OK: the server has committed. E_BUSY: this one cannot tell, since it is in trouble itself. */
 static err_t await_commit(struct fs *fs, uint64_t id, struct call *recall, uint64_t heard_at)
 {
@@ -226,6 +237,8 @@ static err_t await_commit(struct fs *fs, uint64_t id, struct call *recall, uint6
                 return recall->err;
             verdict = SERVER_WORKS;
         }
+        if (verdict == SERVER_WORKS && rpc_is_slow(fs, node, id))
+            resolve_intent(fs, id);
         if (verdict == SERVER_WORKS)
             retry = retry_for(2 * SILENCE);
         if (!retry_again(&retry))

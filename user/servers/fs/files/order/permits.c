@@ -67,7 +67,8 @@ static void keep_whole(struct file *file, uint8_t whole, uint32_t term, uint64_t
     file->permits.term = term;
 }
 
-/* Blocks. E_UNREACHABLE: the arbiter is lost. E_TIMED_OUT: it is suspected. Another may have replaced it by then. */
+/* Blocks. E_UNREACHABLE: the arbiter is lost or slow. E_TIMED_OUT: it is suspected. Another may have replaced it by
+ * then. */
 static err_t await_arbiter(struct fs *fs, struct call *call, struct rpc_header header, struct buffer *body)
 {
     for (;;) {
@@ -78,6 +79,8 @@ static err_t await_arbiter(struct fs *fs, struct call *call, struct rpc_header h
             return verdict == SERVER_LOST ? E_UNREACHABLE : E_TIMED_OUT;
         if (!call->pending)
             return E_BUSY;
+        if (rpc_is_slow(fs, call->node, header.object))
+            return E_UNREACHABLE;
         rpc_repeat(fs, call, header, body);
     }
 }
@@ -125,6 +128,8 @@ static err_t refresh(struct file *file)
 /* Blocks. Afterwards file->inode is at least of the permit's term. `whole` is kept only if no recall came meanwhile. */
 static err_t take_reply(struct file *file, struct permit_reply reply, uint32_t recalls, uint64_t asked_at)
 {
+    if (reply.is_recalled)
+        file->permits.recalls++;
     if (arbitration_of(&file->inode).term < reply.term)
         TRY(refresh(file));
     const bool is_current = !arbitration_of(&file->inode).is_closing && !term_has_ended(&file->inode, reply.term);
@@ -148,6 +153,7 @@ static err_t obtain(struct file *file, struct permit_request request, uint32_t *
     struct arbitration known = {0};
     struct retry retry = {0};
     uint64_t known_since = 0;
+    err_t err = E_OK;
     if (request.access == PERMIT_READ && host_now() < file->permits.reads_from)
         pause_for(file->permits.reads_from - host_now());
     for (;;) {
@@ -158,9 +164,10 @@ static err_t obtain(struct file *file, struct permit_request request, uint32_t *
         if (!is_same(known, arbitration_of(&file->inode))) {
             known = arbitration_of(&file->inode);
             known_since = asked_at;
-            retry.attempts = 0;
+            if (err != E_TIMED_OUT) /* which may be due to this server itself */
+                retry.attempts = 0;
         }
-        const err_t err = ask(file, known, request, &reply);
+        err = ask(file, known, request, &reply);
         *term = reply.term;
         if (!err)
             return take_reply(file, reply, recalls, asked_at);
@@ -168,7 +175,7 @@ static err_t obtain(struct file *file, struct permit_request request, uint32_t *
             retry = retry_for(PATIENCE);
         if (err == E_CONFLICT)
             TRY(refresh(file));
-        if (!is_same(known, arbitration_of(&file->inode)))
+        if (err != E_TIMED_OUT && !is_same(known, arbitration_of(&file->inode)))
             continue;
         if (err == E_UNREACHABLE && known.arbiter.node != file->fs->node && may_be_replaced(known, known_since))
             TRY(become_arbiter(file, known));

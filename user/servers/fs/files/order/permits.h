@@ -18,7 +18,10 @@
  *    up sooner.
  * 7. These times decide only when the arbiter acts. Before it gives a permit that a server of rule 5 or 6 could
  *    violate, it fences that server in the inode (terms.h). The writes that the server still has are lost, and their
- *    programs are told. */
+ *    programs are told.
+ * 8. A slow server should hold up nobody (peers/rpc.h). In a contended file it gets permits that count as recalled, and
+ *    that the table does not list. Its writes are thus committed before they return. A slow arbiter that keeps a
+ *    request waiting is replaced. */
 #pragma once
 
 #include "files/order/terms.h"
@@ -56,6 +59,7 @@ struct PACKED permit_reply {
     uint8_t has_waited; /* The request had to wait for a recall. */
     uint32_t term;
     uint8_t is_sole_writer; /* No other writer was recalled lately, so no commit of rule 3 is in flight. */
+    uint8_t is_recalled;    /* See rule 8. */
 };
 
 /* What a server knows about its permits for one open file. */

@@ -4,8 +4,7 @@
 #include <idl/cluster.h>
 #include <stdlib.h>
 
-#define SERVICE      os_startup_handle(STARTUP_CLUSTER), os_deadline_ms(5000)
-#define ANY_REVISION UINT64_MAX
+#define SERVICE os_startup_handle(STARTUP_CLUSTER), os_deadline_ms(5000)
 
 /* The head of a row of cluster.list. The key follows, padded to 8 bytes. */
 struct listed_key {
@@ -20,20 +19,19 @@ uint32_t host_format_level(struct fs *fs)
     return UNLOCKED(cluster_versions(SERVICE, &level, rows, sizeof rows, &length)) ? 0 : level;
 }
 
-err_t host_mark_get(struct fs *fs, uint64_t store, uint64_t *mark)
+err_t host_mark_get(struct fs *fs, uint64_t store, uint64_t *mark, uint64_t *revision)
 {
     uint8_t value[CLUSTER_GET_VALUE_MAX];
-    uint64_t revision;
     uint32_t length;
     struct lock_name key = fs_lock_name("mark", store, 0);
-    TRY(UNLOCKED(cluster_get(SERVICE, key.text, &revision, value, sizeof value, &length)));
+    TRY(UNLOCKED(cluster_get(SERVICE, key.text, revision, value, sizeof value, &length)));
     return slice_get((struct slice){value, length}, mark, sizeof *mark) ? E_OK : E_NOT_FOUND;
 }
 
-err_t host_mark_put(struct fs *fs, uint64_t store, uint64_t mark)
+err_t host_mark_put(struct fs *fs, uint64_t store, uint64_t mark, uint64_t *revision)
 {
     struct lock_name key = fs_lock_name("mark", store, 0);
-    return UNLOCKED(cluster_put(SERVICE, ANY_REVISION, key.text, &mark, sizeof mark, NULL));
+    return UNLOCKED(cluster_put(SERVICE, *revision, key.text, &mark, sizeof mark, revision));
 }
 
 /* Leaves the last key in `last`. */
