@@ -22,6 +22,7 @@ MEMORY_MIB, DISK_BYTES, LOCK_PORT = 384, 2 << 30, 32803
 GRACE_S = 240  # the longest that lockd allows, since the tests end it themselves
 FILES = {"passwd": "root:x:0:0::/:\n_rpc:x:100:65534::/:\n",
          "nsswitch.conf": "hosts: files\n",
+         "nfs.conf": f"[mountd]\nport = 20048\n[lockd]\nport = {LOCK_PORT}\n",
          "exports": "/open *(rw,no_root_squash,no_subtree_check,fsid=1)\n"
                     "/home *(rw,root_squash,no_subtree_check,fsid=2)\n"
                     "/sealed *(ro,no_root_squash,no_subtree_check,fsid=3)\n"}
@@ -95,7 +96,7 @@ class LinuxServer(NfsServer):
                                           preexec_fn=die_with_parent)
         until(self.view.is_mount)
         self.shell(f"mkdir -p {self.folder.parent}; ln -s / {self.folder};"
-                   f"sysctl -qw fs.nfs.nlm_tcpport={LOCK_PORT}; ip addr add {address}/24 dev eth0; ip link set eth0 up")
+                   f"ip addr add {address}/24 dev eth0; ip link set eth0 up")
 
     def cut_power(self):
         """What the server has not synced is lost. The files cannot be reached until `power_on`."""

@@ -93,6 +93,32 @@ def test_locks_are_reclaimed_after_the_server_has_lost_its_power(sh, linux):
     await_no_locks(sh, linux)
 
 
+def test_sqlite_writers_lose_no_update_when_the_server_loses_its_power(sh, linux):
+    update = "sqlite3 -cmd '.timeout 1000000' db 'update t set n = n + 1'"
+    writer = f"until [ -e /data/enough ]; do {update} && echo done || echo failed; done"
+    sh("mkdir /net/open/sqlite; cd /net/open/sqlite; sqlite3 db 'create table t(n); insert into t values(0)'")
+    sh(f"run --job --name writers --count 6 --directory /net/open/sqlite sh -c \"{writer}\"")
+
+    def await_updates():
+        count = len(sh("job logs --all writers; true").split())
+        sh.until(lambda: len(sh("job logs --all writers; true").split()) > count + 10, "they update the table")
+    await_updates()
+    linux.break_lock_connections()
+    await_updates()
+    holders = [Holder(sh, node, f"/net/open/later{node}") for node in (1, 2, 3)]  # a client reclaims its oldest files first
+    linux.cut_power()
+    linux.power_on()
+    linux.start(in_grace=True)
+    sh.until(lambda: sum("later" in lock.path for lock in linux.locks()) == 3, "each node has reclaimed all its locks")
+    linux.end_grace()
+    await_updates()
+    sh("touch /data/enough; job wait writers")
+    log = sh("job logs --all writers")
+    assert "failed" not in log and [holder.finish() for holder in holders] == ["kept"] * 3
+    assert int(sh("sqlite3 /net/open/sqlite/db 'select n from t'")) == log.count("done")
+    await_no_locks(sh, linux)
+
+
 def test_a_holder_that_misses_the_grace_period_fails(sh, linux):
     holders = [Holder(sh, 2, "/net/open/missed"), Holder(sh, 2, "/net/open/missed-shared", "-s")]
     with linux.hiding_lock_manager():
