@@ -573,9 +573,13 @@ __attribute__((always_inline)) static inline int look_with_claims(const struct w
         os_mutex_lock(&e->lock);
     }
     e->claims_go_first = count == w->most && e->claims.first;
+    const uint32_t claimed = e->claims.count;
     if (count >= 0 && e->claims.first)
         count += claims_collect(&e->claims, made, w->events + count, w->most - count);
+    const bool has_lost_claim = e->claims.count < claimed;
     os_mutex_unlock(&e->lock);
+    if (!count && has_lost_claim) /* its server has the subscription's events now, and may have been asked before */
+        return ask_sets(w, notification, SET_BITS, due);
     return count;
 }
 
