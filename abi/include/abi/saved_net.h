@@ -36,3 +36,10 @@ struct saved_net_file {
     uint32_t kind, flags, user, reserved;
     char path[SAVED_PATH_BYTES]; /* below the mount's root, where it was last seen */
 };
+
+/* What the name space answers to SAVED_PROXY for a named pipe or a socket in a mount; see special.granted_proxy. */
+struct saved_net_proxy {
+    struct file_attributes attributes;
+    uint64_t identity;
+    uint32_t granted, reserved;
+};

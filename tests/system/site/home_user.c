@@ -2,7 +2,8 @@
  *
  *     home_user STOP read    has read half of "numbers" and of the directory "many", and has mapped "numbers". Then it
  *                            checks the rest. Each 32-bit word of "numbers" is its own index.
- *     home_user STOP store   has a writable shared mapping of "numbers" */
+ *     home_user STOP store   has a writable shared mapping of "numbers"
+ *     home_user STOP listen  listens on the socket "socket". Then it connects to that name. */
 #include <dirent.h>
 #include <fcntl.h>
 #include <stdint.h>
@@ -10,6 +11,8 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/socket.h>
+#include <sys/un.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -88,11 +91,23 @@ static void read_all(const char *stop)
         REQUIRE(private[i] == i && shared[i] == i);
 }
 
+static void listen_and_connect(const char *stop)
+{
+    const struct sockaddr_un address = {AF_UNIX, "socket"};
+    const int listener = socket(AF_UNIX, SOCK_STREAM, 0);
+    REQUIRE(bind(listener, (const struct sockaddr *)&address, sizeof address) == 0 && listen(listener, 1) == 0);
+    pause_until(stop);
+    REQUIRE(connect(socket(AF_UNIX, SOCK_STREAM, 0), (const struct sockaddr *)&address, sizeof address) == 0);
+    REQUIRE(accept(listener, NULL, NULL) >= 0);
+}
+
 int main(int argc, char **argv)
 {
     REQUIRE(argc == 3);
     if (strcmp(argv[2], "read") == 0) {
         read_all(argv[1]);
+    } else if (strcmp(argv[2], "listen") == 0) {
+        listen_and_connect(argv[1]);
     } else {
         REQUIRE(mmap(NULL, BYTES, PROT_READ | PROT_WRITE, MAP_SHARED, open("numbers", O_RDWR), 0) != MAP_FAILED);
         pause_until(argv[1]);

@@ -3,7 +3,6 @@ import json
 import os
 from pathlib import Path
 
-import movable
 import pytest
 from access_clients import Visitor, ok, run
 from images import SHELL, add_image, debian_image
@@ -195,15 +194,6 @@ def test_a_home_on_an_export_that_squashes_root(sh, server, alice, debian, tmp_p
     assert {(path.stat().st_uid, path.stat().st_gid) for path in home.rglob("*")} == {(1001, 2000)}
     assert b"Permission denied" in alice("cat /net/home/carol/sent").stderr
     sh("mount remove home")
-
-
-def test_a_task_with_a_named_pipe_there_does_not_move(sh: Shell, server, files: Path) -> None:
-    server.shell(f"mkfifo {files}/pipe")
-    (files / "pipe").chmod(0o666)
-    movable.start(sh, "piped", f"sh -c 'exec 3<>/net/open/pipe; echo ready; {movable.waiting('piped')}'")
-    target = sh.running("piped", 1)[0] % 3 + 1
-    assert "named pipe or a socket on NFS" in sh(f"job move piped {target}", status=1)
-    movable.finish(sh, "piped")
 
 
 def test_a_dead_server_stalls_only_its_users_and_they_can_be_killed(sh, alice, files, debian):

@@ -32,6 +32,12 @@ def site(request, tmp_path_factory):
         yield sh, carol, home
 
 
+@pytest.fixture(scope="module")
+def debian(site):
+    add_image(site[0].cluster, "debian", debian_image(SHELL))
+    return "--image debian"
+
+
 class Work:
     """A directory in the home, and a job of the same name. `real` is the directory at the server."""
 
@@ -124,15 +130,14 @@ def test_a_watch_in_the_home_continues(work):
     assert work.finish() == "ready\n4000 100 new\n"
 
 
-def test_a_program_in_an_image_keeps_its_library_from_the_home(work, tmp_path):
-    add_image(work.sh.cluster, "debian", debian_image(SHELL))
+def test_a_program_in_an_image_keeps_its_library_from_the_home(work, debian, tmp_path):
     (tmp_path / "table.c").write_text("const int table[1 << 16] = {[60000] = 42};")
     (tmp_path / "main.c").write_text('#include <stdio.h>\n#include <unistd.h>\nextern const int table[];\n'
                                      'int main(int c, char **v) { puts("ready"); fflush(stdout);'
                                      'while (access(v[1], F_OK)) usleep(100000); printf("%d\\n", table[60000]); }')
     ok(run("cc", "-shared", "-fPIC", tmp_path / "table.c", "-o", work.real / "libtable.so"))
     ok(run("cc", "-fPIC", tmp_path / "main.c", f"-L{work.real}", "-ltable", "-Wl,-rpath,$ORIGIN", "-o", work.real / "main"))
-    work.start(f"./main {work.stop}; cat ../{work.name}/word", "--movable --image debian")
+    work.start(f"./main {work.stop}; cat ../{work.name}/word", f"--movable {debian}")
     work.move()
     work.suspend()
     for name in "main", "libtable.so":
@@ -142,19 +147,37 @@ def test_a_program_in_an_image_keeps_its_library_from_the_home(work, tmp_path):
     assert work.finish() == "ready\n42\nword\n"
 
 
-def test_a_writer_is_drained_and_has_each_line_once(work):
+def test_a_writer_is_drained_and_preempted_and_has_each_line_once(work):
     work.start(f"exec 3>written 4>>appended; chmod 444 written; echo ready; n=0; until [ -e {work.stop} ]; do "
-               "n=$((n + 1)); echo $n >&3; echo $n >&4; echo $n >>reopened; done; echo $n")
+               "n=$((n + 1)); echo $n >&3; echo $n >&4; echo $n >>reopened; done; echo $n", "--movable --cpu 1")
     work.move()
     node = work.node()
     work.sh(f"nodes drain --wait {node}; nodes undrain {node}")
-    work.suspend()
-    work.resume()
-    work.node()
+    work.sh(f"run --job --wait --priority 5 --cpu 1 --node {work.node()} true")
+    movable.await_moves(work.sh, work.name, 3)
     count = int(work.finish().split()[-1])
     assert movable.row(work.sh, work.name)["moves"] == 3
     for name in "written", "appended", "reopened":
         assert (work.real / name).read_text().split() == [str(n + 1) for n in range(count)], name
+
+
+def test_a_named_pipe_and_a_socket_move_with_their_names(work):
+    work.start(f"mkfifo pipe; exec 3<>pipe; echo before >&3; ../home_user {work.stop} listen; echo after >pipe; head -n 2 <&3")
+    work.move()
+    work.suspend()
+    work.resume()
+    assert work.finish().split() == ["ready", "right", "before", "after"]
+
+
+def test_the_new_node_shows_what_the_task_wrote_on_the_old_one(work):
+    work("echo old >grown")
+    work.start(f"echo ready; until [ -e {work.stop}.first ]; do sleep 0.1; done; echo new >>grown; echo written; "
+               f"{work.waiting}; stat -c %s grown")
+    if work.node() != 3:
+        work.sh(f"job move {work.name} 3")
+    work.sh(f"touch {work.stop}.first; until job logs {work.name} | grep -q written; do sleep 0.1; done")
+    work.sh(f"job move {work.name} 1")  # whose client has cached the old size
+    assert work.finish().split() == ["ready", "written", "8"]
 
 
 def test_it_follows_renamed_and_changed_files(work):
@@ -199,6 +222,16 @@ def test_a_task_stays_with_the_obstacle(work, kind):
     if kind == "stale":
         (work.real / "numbers").unlink()
     assert reason in work.refusal()
+    assert work.finish() == "ready\nright\n"
+
+
+def test_a_mapped_program_does_not_make_the_save_wait_for_a_silent_server(work):
+    work.start(f"cd /tmp; exec {work.path}/../home_user {work.stop} listen")
+    work.sh.cluster.cut(SWITCH_PORT)
+    try:
+        assert "it uses /net/home, whose server does not answer" in work.refusal()
+    finally:
+        work.sh.cluster.heal(SWITCH_PORT)
     assert work.finish() == "ready\nright\n"
 
 
@@ -304,8 +337,8 @@ def test_slurms_output_file_has_each_line_once_although_a_paused_node_wakes(work
     assert "COMPLETED" in work(f"sacct -X -n -o state --name {work.name}")
 
 
-def test_the_output_file_goes_back_to_the_same_checkpoint_twice(work):
-    submit_counter(work, checkpoint="1h")
+def test_the_output_file_of_an_image_goes_back_to_the_same_checkpoint_twice(work, debian):
+    submit_counter(work, checkpoint=f"1h {debian}")
     output, = work.real.glob("*.out")
     work.suspend()
     work.resume()

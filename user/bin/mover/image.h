@@ -46,7 +46,8 @@ enum record_kind {
     RECORD_DATA_FILE,   /* version 2. Of an endpoint of /data, in place of RECORD_FILE: struct data_file */
     RECORD_XATTRS,      /* from LEVEL_XATTRS on. Of a node: a set of abi/xattr.h */
     RECORD_QUEUE_WATCH, /* level 6. Of an inotify queue: the used part of a struct saved_queue_watch */
-    RECORD_PROXY,       /* level 6. Of an open file or a socket: struct file_attributes of its name in /data */
+    RECORD_PROXY,       /* level 6. Of an open file or a socket: struct file_attributes of its name in /data, or
+                           from level 9 on struct saved_net_proxy */
     RECORD_PACKETS,     /* level 7. Of a pipe: all its struct pipe_packet */
     RECORD_SENDER,      /* level 7. Of a socket: struct saved_sender */
     RECORD_NET_FILE,    /* level 9. Of an endpoint of an NFS mount, in place of RECORD_FILE: struct saved_net_file */

@@ -225,7 +225,7 @@ handle_t node_memory(uint64_t serial);
 handle_t file_restore(const struct endpoint_record *endpoint, const struct saved_file *file);
 void nodes_finish(void);
 
-/* HANDLE_NONE: the endpoint has no name in /data. `reference` binds a socket. */
+/* HANDLE_NONE: the endpoint has no name in /data or on NFS. `reference` binds a socket. */
 handle_t proxy_restore(uint64_t id, handle_t reference);
 
 handle_t queue_restore(const struct saved_file *saved); /* these two: queues.c */

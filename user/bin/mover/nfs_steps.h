@@ -4,6 +4,7 @@
 #include <abi/types.h>
 
 struct object;
+struct saved_net_proxy;
 
 /* ---- clients.c ---- */
 
@@ -26,6 +27,8 @@ void nfs_files_try(void);
 /* Before an undo. It changes no file that exists, and gives the handles to restored_set(). */
 void nfs_files_restore(void);
 handle_t nfs_memory_restore(uint64_t serial);
+/* `is_open`: for an end of a pipe, whose permissions the server has checked already. `reference` binds a socket. */
+handle_t nfs_proxy_restore(const struct saved_net_proxy *saved, bool is_open, handle_t reference);
 
 /* ---- outputs.c ---- */
 

@@ -368,6 +368,8 @@ handle_t proxy_restore(uint64_t id, handle_t reference)
     const struct saved_file *file = image_find(RECORD_FILE, id);
     const uint32_t user = file && file->kind == SAVED_AS_PIPE ? OWNER_ADMIN : mover.owner;
     handle_t proxy = HANDLE_NONE;
+    if (a && record_of(a)->bytes == sizeof(struct saved_net_proxy))
+        return nfs_proxy_restore((const struct saved_net_proxy *)a, file && file->kind == SAVED_AS_PIPE, reference);
     if (a)
         must(special_proxy(server_for(TO_NAMES, OWNER_ADMIN), DEADLINE_NEVER, user, a, sizeof *a, reference, &proxy),
              "restore a named pipe or socket in /data");
@@ -381,7 +383,7 @@ static handle_t open_named_pipe(const struct saved_file *saved, uint32_t flags)
     handle_t end;
     if (!proxy)
         return open_at(names(), path_of_id(saved->node, path), &(struct saved_file){.flags = flags});
-    must(special_open(proxy, DEADLINE_NEVER, flags | OPEN_NO_WAIT, &end, NULL, NULL), "restore a named pipe in /data");
+    must(special_open(proxy, DEADLINE_NEVER, flags | OPEN_NO_WAIT, &end, NULL, NULL), "restore a named pipe");
     os_handle_close(proxy);
     return end;
 }

@@ -63,8 +63,11 @@ static void save_pipe(const struct object *o, const struct saved_file *file)
 static void save_proxy(const struct object *o, handle_t asked, uint64_t socket)
 {
     struct answer a;
-    if (server_save(asked, (enum saved_kind)SAVED_PROXY, socket, 0, &a))
-        image_add(RECORD_PROXY, o->id, a.record, a.bytes);
+    if (!server_save(asked, (enum saved_kind)SAVED_PROXY, socket, 0, &a))
+        return;
+    if (a.bytes == sizeof(struct saved_net_proxy) && mover.level < LEVEL_SAVED_NFS)
+        refuse("uses a named pipe or a socket on NFS, which needs format level 9");
+    image_add(RECORD_PROXY, o->id, a.record, a.bytes);
 }
 
 static void save_queue(const struct object *o)

@@ -1,5 +1,8 @@
 /* Opens a task's files on NFS again, by their handles and with its owner's rights. As in /data, the task follows a
  * file that was renamed, and sees what others have written to it. */
+#include <abi/roles.h>
+#include <idl/special.h>
+
 #include "nfs.h"
 
 /* This node may have cached what the files were like before the task changed them on another. */
@@ -53,4 +56,14 @@ handle_t nfs_memory_restore(uint64_t serial)
         return memory;
     }
     fail(MOVER_DAMAGED, "its image lacks a file");
+}
+
+handle_t nfs_proxy_restore(const struct saved_net_proxy *saved, bool is_open, handle_t reference)
+{
+    const uint32_t granted = is_open ? OPEN_READ | OPEN_WRITE : saved->granted;
+    handle_t proxy;
+    must(special_granted_proxy(server_for(TO_NAMES, OWNER_ADMIN), DEADLINE_NEVER, mover.owner, granted, saved->identity,
+                               &saved->attributes, sizeof saved->attributes, reference, &proxy),
+         "restore a named pipe or socket on NFS");
+    return proxy;
 }

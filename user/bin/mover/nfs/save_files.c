@@ -3,7 +3,7 @@
  * - The final capture makes all of the task's writes durable, also those that a killed process has left.
  * - Nothing keeps a file on the server alive. So a checkpoint is refused for a file that is gone already, and the task
  *   keeps its progress where it is.
- * - While a server does not answer, only a task that has to leave is saved, and only if it has no writes pending. */
+ * - While a server does not answer, only a task that has to leave is saved, and only if that needs no server. */
 #include <abi/roles.h>
 #include <base/vector.h>
 #include <string.h>
@@ -101,6 +101,8 @@ static void try_mapped_files(uint32_t number, handle_t client)
     EACH_OBJECT (o) {
         if (o->info.type != OBJECT_MEMORY || !(o->info.traits & TRAIT_SEALED))
             continue;
+        if (mover.force && o->info.memory.resident_bytes >= o->info.memory.bytes)
+            continue;
         const err_t err = capture_save(client, os_deadline_ms(ANSWER_MS), SAVED_NET_PAGES, o->id, 0, mover.authority,
                                        NULL, NULL, NULL, 0, NULL, NULL);
         if (nfs_is_silent(err))
@@ -127,6 +129,5 @@ void nfs_files_try(void)
         else
             must(f->err, "check a file that it has open on NFS");
     }
-    if (!mover.force)
-        nfs_each_client(try_mapped_files);
+    nfs_each_client(try_mapped_files);
 }

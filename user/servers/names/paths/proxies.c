@@ -9,7 +9,7 @@
 #include "private.h"
 
 #include <abi/net_mounts.h>
-#include <abi/saved.h>
+#include <abi/saved_net.h>
 #include <base/try.h>
 #include <idl/socket.h>
 #include <os/capture.h>
@@ -234,13 +234,16 @@ static const struct memfs_node *proxy_of_socket(uint64_t badge)
 
 err_t proxies_save(const struct open_file *file, uint64_t socket, struct capture_save_out *out)
 {
-    static struct file_attributes saved;
+    static struct saved_net_proxy saved;
     const struct memfs_node *node = file ? proxy_of_file(file) : proxy_of_socket(socket);
     if (!node)
         return E_NOT_FOUND;
+    saved = (struct saved_net_proxy){.attributes = attributes_of_node(node->content), .identity = node->by_name.hash};
+    if (file && file->kind == OPEN_MEMORY)
+        saved.granted = file->granted;
     if (file_device_is_net(node->device))
-        return CAPTURE_REFUSE(out, "uses a named pipe or a socket on NFS, which cannot be saved");
-    saved = attributes_of_node(node->content);
-    CAPTURE_RECORD(out, &saved);
+        CAPTURE_RECORD(out, &saved);
+    else
+        CAPTURE_RECORD(out, &saved.attributes);
     return E_OK;
 }
