@@ -3,10 +3,10 @@ import json
 import os
 from pathlib import Path
 
+import movable
 import pytest
 from access_clients import Visitor, ok, run
 from images import SHELL, add_image, debian_image
-from job_cluster import Shell
 from nfs_site import HOST, SWITCH_PORT, cluster_with_server, needs_root, with_each_server
 
 pytestmark = needs_root

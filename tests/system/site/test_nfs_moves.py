@@ -1,19 +1,27 @@
 """Tasks of an account whose home is on NFS: their moves, their checkpoints, and the loss of their node."""
 import array
+import contextlib
 import itertools
+import json
 import os
 import shlex
+import tempfile
 from pathlib import Path
 
 import movable
 import pytest
-from access_clients import Visitor, ok, run
+from access_clients import TOP, Visitor, ok, run
+from further_disks import attach
 from images import SHELL, add_image, debian_image
-from nfs_site import HOST, SWITCH_PORT, cluster_with_server, needs_root, with_each_server
+from job_cluster import Shell
+from limits import HANG_S
+from nfs_site import HOST, SWITCH_PORT, GaneshaServer, cluster_with_server, needs_root, with_each_server
+from shoalcluster.client import Cluster
 
 pytestmark = needs_root
 UID, GID = 1001, 2000
 NUMBERS = itertools.count()
+with_one_server = pytest.mark.parametrize("site", ["ganesha"], indirect=True)  # where the server makes no difference
 
 
 @with_each_server
@@ -225,6 +233,7 @@ def test_a_task_stays_with_the_obstacle(work, kind):
     assert work.finish() == "ready\nright\n"
 
 
+@with_one_server
 def test_a_mapped_program_does_not_make_the_save_wait_for_a_silent_server(work):
     work.start(f"cd /tmp; exec {work.path}/../home_user {work.stop} listen")
     work.sh.cluster.cut(SWITCH_PORT)
@@ -235,6 +244,23 @@ def test_a_mapped_program_does_not_make_the_save_wait_for_a_silent_server(work):
     assert work.finish() == "ready\nright\n"
 
 
+@with_one_server
+def test_a_task_does_not_leave_the_unsent_writes_of_a_killed_process_behind(work):
+    writer = (f"exec >{work.path}/unsent; echo ready >&2; until [ -e {work.stop}.first ]; do sleep 0.1; done; "
+              "echo sent; kill -9 $$")
+    work.start(f"cd /tmp; sh -c '{writer}'; echo killed; {work.waiting}")
+    work.sh.cluster.cut(SWITCH_PORT)
+    try:
+        work.sh(f"touch {work.stop}.first")
+        work.await_log("killed")
+        assert "whose server does not answer" in work.sh(f"job suspend --force {work.name}", status=1)
+    finally:
+        work.sh.cluster.heal(SWITCH_PORT)
+    work.sh.until(lambda: work.sh.json(f"job show {work.name}")["state"] == "pending", "it is saved")
+    assert (work.real / "unsent").read_text() == "sent\n"
+
+
+@with_one_server
 def test_a_silent_server_delays_the_save_and_the_restore(work):
     sh = work.sh
     work.put("input", b"one\ntwo\n")
@@ -252,6 +278,7 @@ def test_a_silent_server_delays_the_save_and_the_restore(work):
 
 # ---- losses ----
 
+@with_one_server
 def test_a_reader_survives_a_power_cut(work):
     work.put_inputs()
     work.start(f"(while :; do cat numbers >/dev/null; ls many >/dev/null; mkdir -p many; : <>numbers; sleep 0.2; done) & "
@@ -263,6 +290,7 @@ def test_a_reader_survives_a_power_cut(work):
         assert work.finish() == "ready\nright\n"
 
 
+@with_one_server
 def test_a_writer_goes_back_to_a_checkpoint_after_its_last_change(work):
     work.start(f"exec 3>result; echo one >&3; echo ready; {work.waiting}; echo two >&3", "--checkpoint 1s")
     work.await_checkpoint()
@@ -276,6 +304,7 @@ CHANGES = {"write": "echo new >&3", "append": "echo new >>old", "truncate": ": >
            "remove": "rm other", "rename": "mv other new", "link": "ln old new", "chmod": "chmod 600 old"}
 
 
+@with_one_server
 @pytest.mark.parametrize("change", CHANGES)
 def test_a_change_after_the_checkpoint_loses_the_attempt(work, change):
     work("echo old | tee old >other")
@@ -351,6 +380,20 @@ def test_the_output_file_of_an_image_goes_back_to_the_same_checkpoint_twice(work
     assert has_each_line_once(output)
 
 
+@with_one_server
+def test_the_output_file_goes_back_at_a_site_path(work):
+    work.sh("mount at home /home")
+    work.sh.until(lambda: all("/home" in work.sh("echo /*", node).split() for node in (2, 3)), "all nodes have the site path")
+    work.path = work.path.removeprefix("/net")
+    assert f"no undo covers {work.path}," in submit_counter(work)
+    output, = work.real.glob("*.out")
+    work.await_checkpoint()
+    work.lose()
+    work.await_log("The later output is kept")
+    work.finish()
+    assert has_each_line_once(output)
+
+
 def test_the_output_file_goes_back_to_the_start(work):
     submit_counter(work, "--exclude=node1", checkpoint="1h")
     output, = work.real.glob("*.out")
@@ -360,6 +403,7 @@ def test_the_output_file_goes_back_to_the_start(work):
     assert has_each_line_once(output)
 
 
+@with_one_server
 @pytest.mark.parametrize("sharing", ["appended", "foreign"])
 def test_an_output_file_that_others_may_write_stays_as_it_is(work, sharing):
     warnings = submit_counter(work, "-o log.out", "--open-mode=append" * (sharing == "appended"), checkpoint="1h")
@@ -373,6 +417,40 @@ def test_an_output_file_that_others_may_write_stays_as_it_is(work, sharing):
     assert not list(work.real.glob("log.out.*"))
 
 
+@with_one_server
 def test_only_a_job_with_checkpoints_on_nfs_is_warned(work):
     for options in "--movable", "--checkpoint 1m --directory /tmp":
         assert work.carol(f"cd {work.path} && run --job {options} true").stderr == b""
+
+
+# ---- upgrades ----
+
+def test_files_on_nfs_wait_for_level_9(tmp_path):
+    """A node of release 0.7 cannot read their records, nor notice a change through a restored handle."""
+    with tempfile.TemporaryDirectory(prefix="shoal-t") as folder, contextlib.closing(GaneshaServer(tmp_path)) as server:
+        ok(run("tar", "-xf", TOP / "tests/upgrade/fixtures/0.7-cluster.tar.xz", "--no-same-owner", "-C", folder))
+        answers = json.loads(Path(folder, "answers.json").read_text())
+        machines = {str(node): {"extra": []} for node in (1, 2, 3)}
+        for name, node in answers["disks"].items():
+            machines[str(node)]["extra"] += attach(Path(folder, "disks"), name)
+        cluster = Cluster.up(folder=f"{folder}/cluster", attached=True, accel="tcg", logs=str(tmp_path), cpu=answers["cpu"],
+                             node_settings=machines)
+        try:
+            sh = Shell(cluster)
+            cluster.wait_quorum((1, 2, 3), HANG_S)
+            server.plug_into(cluster)
+            server.start()
+            (server.folder / "open/input").write_text("input\n")
+            sh(f"mount add late {HOST}:/open")
+            sh.until(lambda: all("/net/late" in sh("echo /net/*", node) for node in (2, 3)), "all nodes have the record")
+            waiting = f"echo ready; {movable.waiting('holder')}"
+            node = movable.start(sh, "holder", f"sh -c 'exec 3</net/late/input; {waiting}; cat <&3'")
+            movable.start(sh, "looker", f"sh -c '[ -e /net/late/input ]; {waiting}'", "--checkpoint 1s")
+            assert "on NFS needs format level 9" in sh(f"job move holder {node % 3 + 1}", status=1)
+            sh.until(lambda: "its checkpoints then need format level 9" in sh("job why looker"), "its checkpoints are refused")
+            sh.until(lambda: cluster.exec(1, "upgrade finalize", limit=HANG_S).status == 0, "the upgrade is finalized")
+            movable.await_checkpoints(sh, "looker", 1)
+            sh("job suspend holder; job resume holder")
+            assert movable.finish(sh, "holder") == "ready\ninput\n"
+        finally:
+            cluster.down()
