@@ -46,3 +46,20 @@ uint32_t vfs_lock_carve(const struct vfs_lock *held, struct vfs_lock *wanted, st
         parts_out[count++].first = wanted->last + 1;
     return count;
 }
+
+/* Any thread may release the lock of an open file, so such an owner never counts as waiting. The chain of owners can
+ * run into a cycle of others, which shows when it returns to a mark. The mark moves on after ever more steps. */
+bool vfs_lock_would_deadlock(const struct vfs_lock *wanted, const struct vfs_lock *blocker, vfs_blocker_of *blocker_of)
+{
+    const struct vfs_lock *mark = wanted;
+    for (uint64_t steps = 1; blocker && !vfs_lock_is_open_files(blocker->owner); steps++) {
+        if (same_owner(blocker, wanted))
+            return true;
+        if (same_owner(blocker, mark))
+            return false;
+        if (!(steps & (steps - 1)))
+            mark = blocker;
+        blocker = blocker_of(blocker);
+    }
+    return false;
+}

@@ -64,25 +64,18 @@ void locks_advance(void)
     }
 }
 
-/* Any thread may release the lock of an open file, so such an owner never counts as waiting. */
-static const struct range_lock *awaited_by(uint64_t owner)
+static const struct vfs_lock *in_the_way(const struct range_lock *wanted)
 {
-    if (vfs_lock_is_open_files(owner))
-        return NULL;
-    for (uint32_t i = 0; i < queued; i++)
-        if (queue[i].wanted.lock.owner == owner)
-            return ranges_conflict(&table, &queue[i].wanted);
-    return NULL;
+    const struct range_lock *held = ranges_conflict(&table, wanted);
+    return held ? &held->lock : NULL;
 }
 
-static bool would_deadlock(const struct range_lock *wanted)
+static const struct vfs_lock *blocker_of(const struct vfs_lock *owner)
 {
-    const struct range_lock *blocker =
-        vfs_lock_is_open_files(wanted->lock.owner) ? NULL : ranges_conflict(&table, wanted);
-    for (uint32_t steps = 0; blocker && steps <= queued; steps++, blocker = awaited_by(blocker->lock.owner))
-        if (blocker->lock.owner == wanted->lock.owner)
-            return true;
-    return false;
+    for (uint32_t i = 0; i < queued; i++)
+        if (queue[i].wanted.lock.owner == owner->owner)
+            return in_the_way(&queue[i].wanted);
+    return NULL;
 }
 
 /* Checks a request and adds the file that it is about. */
@@ -108,7 +101,7 @@ err_t locks_set(struct request *r, const struct file_lock_in *in, struct file_lo
         locks_advance();
     if (err != E_AGAIN || !in->wait)
         return err;
-    if (would_deadlock(&wanted))
+    if (vfs_lock_would_deadlock(&wanted.lock, in_the_way(&wanted), blocker_of))
         return E_DEADLOCK;
     if (!may_wait(wanted.user))
         return E_FULL;

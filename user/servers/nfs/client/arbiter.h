@@ -42,6 +42,7 @@ struct arbiter {
 };
 
 extern const struct arbiter lock_manager;
+extern const struct arbiter no_arbiter; /* for locks that stay on this node; it grants them all */
 
 /* Blocks. Releases all locks on the file that the server has under one of this client's ids. */
 err_t lock_manager_release(const struct claim *claim, uint32_t id);

@@ -1,6 +1,7 @@
 /* The locks of this node's programs.
  *
- * 1. Conflicts between them are decided here. As on Linux, flock is a record lock on the whole file.
+ * 1. Conflicts between them are decided here. As on Linux, flock is a record lock on the whole file. Deadlocks
+ *    among them are detected, and a directory's locks concern nobody else.
  * 2. The arbiter (arbiter.h) has at least the *cover* of a file: for each byte, the strongest lock of any program here.
  *    The cover rises there before it rises here, and falls here first. Where the arbiter may have more, the file is
  *    *unsettled*. A thread settles it if the request could not, so no release waits for an arbiter that is away.
@@ -34,6 +35,7 @@ struct held {
 struct locks {
     struct list held, in_all;
     struct node *node;
+    const struct arbiter *arbiter;
     const struct identity *who; /* the last to lock it, who also settles it */
     uint32_t user;              /* Shoal's id of that one */
     struct gate gate;           /* for each change of `held`, of the arbiter's locks and of the note */
@@ -46,9 +48,17 @@ struct locks {
     bool is_noted, may_be_noted;
 };
 
+/* A request that is willing to wait. */
+struct waiting {
+    struct list in_all;
+    const struct locks *locks;
+    const struct vfs_lock *wanted;
+};
+
 static struct list locked = LIST_INIT(locked);
 static pthread_cond_t never = PTHREAD_COND_INITIALIZER;
 static uint32_t waiters;
+static struct list requests = LIST_INIT(requests); /* struct waiting */
 
 static struct held *held_of(const struct list *item)
 {
@@ -173,7 +183,7 @@ static void record(struct locks *l, struct held *wanted, struct held *spare)
 
 static bool is_confirmed(const struct locks *l)
 {
-    return l->term && l->term == the_mount.arbiter->term();
+    return l->term && l->term == l->arbiter->term();
 }
 
 static void lose(struct locks *l, struct held *h)
@@ -186,7 +196,7 @@ static void lose(struct locks *l, struct held *h)
 
 static err_t confirm(struct locks *l)
 {
-    const uint64_t term = the_mount.arbiter->term();
+    const uint64_t term = l->arbiter->term();
     ASSERT(l->gate.is_closed);
     if (!term)
         return E_BUSY;
@@ -197,7 +207,7 @@ static err_t confirm(struct locks *l)
         struct held *h = held_of(item);
         struct claim claim = claim_of(l, h);
         claim.term = term;
-        const err_t err = h->is_lost ? E_OK : the_mount.arbiter->confirm(&claim);
+        const err_t err = h->is_lost ? E_OK : l->arbiter->confirm(&claim);
         if (is_postponed(err))
             return E_BUSY;
         if (err)
@@ -215,7 +225,7 @@ static void settle(struct locks *l)
         return;
     while (l->is_unsettled) {
         const struct claim cover = cover_from(l, l->unsettled_first, l->unsettled_last);
-        if (cover.type != FILE_LOCK_EXCLUSIVE && is_postponed(the_mount.arbiter->set(&cover)))
+        if (cover.type != FILE_LOCK_EXCLUSIVE && is_postponed(l->arbiter->set(&cover)))
             return;
         l->is_unsettled = cover.last != l->unsettled_last;
         l->unsettled_first = cover.last + 1;
@@ -227,7 +237,7 @@ static err_t raise_cover(struct locks *l, const struct held *wanted)
 {
     const struct claim whole = claim_of(l, wanted);
     if (whole.type == FILE_LOCK_EXCLUSIVE) {
-        const err_t err = the_mount.arbiter->set(&whole);
+        const err_t err = l->arbiter->set(&whole);
         if (err == E_UNKNOWN)
             unsettle(l, whole.first, whole.last);
         return err;
@@ -235,7 +245,7 @@ static err_t raise_cover(struct locks *l, const struct held *wanted)
     for (struct claim part = whole;; part.first = part.last + 1) {
         const struct claim cover = cover_from(l, part.first, whole.last);
         part.last = cover.last;
-        const err_t err = cover.type == FILE_UNLOCKED ? the_mount.arbiter->set(&part) : E_OK;
+        const err_t err = cover.type == FILE_UNLOCKED ? l->arbiter->set(&part) : E_OK;
         if (cover.type == FILE_LOCK_EXCLUSIVE || err == E_UNKNOWN || (err && part.first != whole.first))
             unsettle(l, whole.first, part.last);
         if (err || part.last == whole.last)
@@ -247,7 +257,7 @@ static err_t raise_cover(struct locks *l, const struct held *wanted)
 static void write_note(struct locks *l)
 {
     static uint64_t next_ns;
-    if (l->is_noted || !the_mount.arbiter->clear_way || host_now() < next_ns)
+    if (l->is_noted || !l->arbiter->clear_way || host_now() < next_ns)
         return;
     l->may_be_noted = true;
     client_will_block();
@@ -318,7 +328,8 @@ static bool any_file_has_claims(void)
 {
     list_for_each(item, &locked)
     {
-        if (has_claims(container_of(item, struct locks, in_all)))
+        const struct locks *l = container_of(item, struct locks, in_all);
+        if (l->arbiter == the_mount.arbiter && has_claims(l))
             return true;
     }
     return false;
@@ -369,7 +380,7 @@ void locks_end(void)
 static err_t visit(struct node *node)
 {
     static bool has_keeper, has_noter;
-    if (node->attributes.type != NF3REG)
+    if (node->attributes.type != NF3REG && !node_is_directory(node))
         return E_FULL;
     has_keeper = has_keeper || host_start_thread(keeping_thread, NULL);
     has_noter = has_noter || !the_mount.arbiter->clear_way || host_start_thread(noting_thread, NULL);
@@ -380,7 +391,8 @@ static err_t visit(struct node *node)
         l = node->locks = malloc(sizeof *l);
         if (!l)
             return E_FULL;
-        *l = (struct locks){.node = node_hold(node)};
+        *l = (struct locks){.node = node_hold(node),
+                            .arbiter = node_is_directory(node) ? &no_arbiter : the_mount.arbiter};
         list_init(&l->held);
         gate_init(&l->gate);
         list_append(&locked, &l->in_all);
@@ -442,7 +454,7 @@ static err_t acquire_once(const struct opened *file, const struct held *wanted, 
     struct locks *l = file->node->locks;
     for (;;) {
         bool is_remote;
-        TRY(the_mount.arbiter->await(waits));
+        TRY(l->arbiter->await(waits));
         if (!list_empty(&l->held) && !is_confirmed(l)) {
             TRY(gate_enter(&l->gate));
             const err_t err = confirm(l);
@@ -455,11 +467,22 @@ static err_t acquire_once(const struct opened *file, const struct held *wanted, 
         const err_t err = acquire(l, file, wanted, &is_remote);
         gate_leave(&l->gate);
         const struct claim claim = claim_of(l, wanted);
-        if (err != E_AGAIN || !is_remote || !may_be_left || !the_mount.arbiter->clear_way ||
-            !the_mount.arbiter->clear_way(&claim, file->user))
+        if (err != E_AGAIN || !is_remote || !may_be_left || !l->arbiter->clear_way ||
+            !l->arbiter->clear_way(&claim, file->user))
             return err;
         may_be_left = false;
     }
+}
+
+static const struct vfs_lock *blocker_of(const struct vfs_lock *owner)
+{
+    list_for_each(item, &requests)
+    {
+        const struct waiting *w = container_of(item, struct waiting, in_all);
+        if (has_same_owner(w->wanted, owner))
+            return local_conflict(w->locks, w->wanted);
+    }
+    return NULL;
 }
 
 static err_t acquire_or_wait(const struct opened *file, const struct held *wanted, bool waits)
@@ -468,6 +491,9 @@ static err_t acquire_or_wait(const struct opened *file, const struct held *wante
         err_t err = acquire_once(file, wanted, waits, !waits || pause == FIRST_PAUSE_NS || pause == SECOND);
         if (!is_postponed(err) && (err != E_AGAIN || !waits))
             return err;
+        if (err == E_AGAIN &&
+            vfs_lock_would_deadlock(&wanted->lock, local_conflict(file->node->locks, &wanted->lock), blocker_of))
+            return E_DEADLOCK;
         if (err == E_AGAIN && waiters >= WAITERS_MAX)
             return E_FULL;
         waiters++;
@@ -475,6 +501,17 @@ static err_t acquire_or_wait(const struct opened *file, const struct held *wante
         waiters--;
         TRY(err);
     }
+}
+
+static err_t request(const struct opened *file, const struct held *wanted, bool waits)
+{
+    struct waiting w = {.locks = file->node->locks, .wanted = &wanted->lock};
+    list_init(&w.in_all);
+    if (waits)
+        list_append(&requests, &w.in_all);
+    const err_t err = acquire_or_wait(file, wanted, waits);
+    list_remove(&w.in_all);
+    return err;
 }
 
 static err_t release(struct locks *l, const struct held *wanted)
@@ -506,7 +543,7 @@ err_t locks_set(struct opened *file, struct vfs_lock lock, bool waits)
     if (lock.type == FILE_UNLOCKED)
         err = release(node->locks, &wanted);
     else
-        err = acquire_or_wait(file, &wanted, waits);
+        err = request(file, &wanted, waits);
     leave(node->locks);
     return err;
 }
@@ -518,7 +555,7 @@ static err_t find_conflict(struct locks *l, const struct held *wanted, struct vf
     const struct claim claim = claim_of(l, wanted);
     const struct vfs_lock *local = local_conflict(l, &wanted->lock);
     if (!local)
-        return the_mount.arbiter->test(&claim, conflict_out);
+        return l->arbiter->test(&claim, conflict_out);
     *conflict_out = *local;
     return E_OK;
 }
@@ -526,7 +563,7 @@ static err_t find_conflict(struct locks *l, const struct held *wanted, struct vf
 static err_t test(struct locks *l, const struct held *wanted, struct vfs_lock *conflict_out)
 {
     for (;;) {
-        TRY(the_mount.arbiter->await(false));
+        TRY(l->arbiter->await(false));
         TRY(gate_enter(&l->gate));
         const err_t err = find_conflict(l, wanted, conflict_out);
         gate_leave(&l->gate);
@@ -588,7 +625,7 @@ bool locks_are_in_doubt(const struct node *node)
 static err_t await_confirmation(struct locks *l)
 {
     while (locks_are_in_doubt(l->node)) {
-        if (the_mount.arbiter->await(true) == E_INTERRUPTED)
+        if (l->arbiter->await(true) == E_INTERRUPTED)
             return E_INTERRUPTED;
         TRY(gate_enter(&l->gate));
         const err_t err = confirm(l);
