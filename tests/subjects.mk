@@ -32,7 +32,7 @@ SUBJECTS := $(sort $(patsubst LONG_TESTS_%,%,$(filter LONG_TESTS_%,$(.VARIABLES)
 # user/lib or user/servers: it would hide a new component.
 TESTS_BY_PATH := \
   docs/guide/recipes.md=recipes \
-  docs/guide/laptop.md,docs/operations/site-accounts.md=site \
+  docs/guide/laptop.md,docs/operations/site-accounts.md,docs/operations/mounts.md=site \
   docs/guide/debugging.md=debugging \
   README.md,docs/guide/%,docs/programming/%=manual \
   %.md,docs/%,LICENSE,.clang-format,.clang-tidy,.editorconfig,.gitignore=
