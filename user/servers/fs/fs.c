@@ -48,18 +48,17 @@ struct lock_name fs_lock_name(const char *kind, uint64_t inode, uint32_t node)
 
 void mutex_lock(struct mutex *mutex)
 {
-    mutex->users++;
+    const uint32_t failures = mutex->failures;
     while (mutex->held)
         host_wait(&mutex->released, DEADLINE_NEVER);
     mutex->held = true;
+    mutex->has_failed = mutex->failures != failures;
 }
 
 void mutex_unlock(struct mutex *mutex)
 {
     ASSERT(mutex->held);
-    mutex->held = false;
-    if (!--mutex->users)
-        mutex->has_failed = false;
+    mutex->held = mutex->has_failed = false;
     host_wake(&mutex->released);
 }
 

@@ -14,8 +14,8 @@ enum { ROOT_INODE = 1, ID_RANGES_REGISTER = 2, RENAME_REGISTER = 3 };
 
 struct mutex {
     bool held;
-    bool has_failed; /* a holder has given up, and says so to those that wait. It ends with the last of them */
-    uint32_t users;  /* that hold it or wait */
+    bool has_failed;   /* the holder has given up, or an earlier one did while this one waited */
+    uint32_t failures; /* counts those that gave up */
     struct event released;
 };
 

@@ -63,9 +63,12 @@ static bool reaches_majority(struct fs *fs, uint64_t id)
 {
     const struct placement placement = roster_place(fs->roster, id);
     uint32_t heard = 0;
-    for (uint32_t i = 0; i < placement.count; i++)
-        if (!rpc_is_silent(fs, placement.replicas[i].node))
+    for (uint32_t i = 0; i < placement.count; i++) {
+        if (rpc_is_silent(fs, placement.replicas[i].node))
+            rpc_ping(fs, placement.replicas[i].node); /* it may have returned unnoticed */
+        else
             heard |= 1u << i;
+    }
     return paxos_is_quorum(placement.config, heard) && !register_lacks_quorum(fs, id) && !fs->chunks->stuck_uploads;
 }
 

@@ -632,7 +632,7 @@ static err_t await_others_paxos(const struct fanout *first, struct value *known,
 static err_t finish_read(struct fanout *f, struct value *known, struct value **value)
 {
     err_t err = await_agreement(f, known, value);
-    if (err == E_AGAIN && f->header.epoch != f->fs->roster->epoch)
+    if (err == E_AGAIN && f->header.epoch != f->fs->roster->epoch && fanout_with(f, E_STALE_FENCE))
         return register_read(f->fs, f->header.object, value); /* all clients may meet the new epoch at once */
     if (err == E_AGAIN && paxos_is_quorum(f->placement.config, fanout_with(f, E_OK)))
         err = await_others_paxos(f, known, value);

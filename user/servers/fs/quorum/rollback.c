@@ -35,8 +35,8 @@ static uint64_t stamp_of(const struct fanout *marks, uint32_t voter)
     uint64_t stamp = 0;
     header.op = RPC_STAMP;
     header.store = marks->placement.replicas[voter].store;
-    rpc_start(marks->fs, &call, &answered, marks->placement.replicas[voter].node, header, marks->body);
-    if (rpc_wait(&call, marks->started + RPC_PATIENCE) == E_OK)
+    rpc_start(marks->fs, &call, &answered, marks->calls[voter].node, header, marks->body);
+    if (rpc_wait(&call, host_now() + 2 * rpc_patience(marks->fs, call.node)) == E_OK)
         (void)slice_get(buffer_slice(call.reply), &stamp, sizeof stamp);
     rpc_end(marks->fs, &call);
     return stamp;
@@ -61,6 +61,26 @@ static bool await_marks(struct fanout *marks, uint32_t by_proxy, uint64_t patien
     return true;
 }
 
+/* Blocks. Another attempt may find a quorum without a voter that has fallen silent. */
+static bool await_late_marks(struct fanout *marks, uint32_t by_proxy)
+{
+    for (uint64_t waited = 0; waited < RPC_PATIENCE; waited = host_now() - marks->started) {
+        uint32_t possible = marked(marks) | by_proxy;
+        for (uint32_t i = 0; i < marks->placement.count; i++) {
+            if (marks->calls[i].pending && !rpc_is_silent(marks->fs, marks->calls[i].node))
+                possible |= 1u << i;
+        }
+        if (!paxos_is_quorum(marks->placement.config, possible))
+            return false;
+        if (await_marks(marks, by_proxy, host_now() - marks->started + HEDGE_DELAY))
+            return true;
+        for (uint32_t i = 0; i < marks->placement.count; i++)
+            if (marks->calls[i].pending)
+                rpc_ping(marks->fs, marks->calls[i].node);
+    }
+    return false;
+}
+
 err_t fanout_outlast_rollback(struct fanout *f, struct paxos_acceptor vote)
 {
     struct fanout marks;
@@ -75,7 +95,7 @@ err_t fanout_outlast_rollback(struct fanout *f, struct paxos_acceptor vote)
         for (uint32_t i = 0; i < marks.placement.count; i++)
             if ((fanout_pending(&marks) | fanout_with(&marks, E_AGAIN)) >> i & 1 && mark_by_proxy(&marks, i))
                 by_proxy |= 1u << i;
-    const bool lasts = await_marks(&marks, by_proxy, RPC_PATIENCE) || survives_a_rollback(f);
+    const bool lasts = await_late_marks(&marks, by_proxy) || survives_a_rollback(f);
     fanout_end(&marks);
     return lasts ? E_OK : E_AGAIN;
 }
