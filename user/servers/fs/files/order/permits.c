@@ -177,9 +177,14 @@ static err_t obtain(struct file *file, struct permit_request request, uint32_t *
             TRY(refresh(file));
         if (err != E_TIMED_OUT && !is_same(known, arbitration_of(&file->inode)))
             continue;
-        if (err == E_UNREACHABLE && known.arbiter.node != file->fs->node && may_be_replaced(known, known_since))
-            TRY(become_arbiter(file, known));
-        else if (!retry_again(&retry))
+        if (err == E_UNREACHABLE && known.arbiter.node != file->fs->node && may_be_replaced(known, known_since)) {
+            err = become_arbiter(file, known);
+            if (!err)
+                continue;
+            if (err != E_IO) /* which a swap also gives if too many writers have followed it */
+                return err;
+        }
+        if (!retry_again(&retry))
             return E_IO;
     }
 }
