@@ -151,6 +151,8 @@ static err_t keep_data(struct fs *fs, uint32_t node)
 {
     struct array nodes = {0};
     err_t err = host_nodes(fs, &nodes);
+    if (!err && !nodes.bytes) /* this node has yet to apply the log */
+        err = E_AGAIN;
     EACH (const struct node_state, state, nodes) {
         if (!err && state->node == node)
             err = host_keep_put(fs, node, state->boot);

@@ -7,9 +7,10 @@
  *   - A program's change is sent only in an epoch in which the node's lease was confirmed.
  *   - A change that a snapshot has overtaken is first made impossible, like one that conflicts, and then begun anew.
  *     A joint change that any epoch has overtaken is made impossible too, and ends as a conflict.
- *   - A proposal that was outbid queues for its next attempt, unless its value may have been accepted. The history
- *     tells of that only until 16 other servers have written. It does not queue while its server holds another place,
- * since the places would be out of order. */
+ *   - The history tells whether a value was chosen only until 16 other writers have followed. So a proposal that was
+ *     outbid after it had sent its value reads the history at once, and does not queue until it knows the outcome.
+ *   - Any other proposal that was outbid queues for its next attempt. It does not queue while its server holds another
+ *     place, since the places would be out of order. */
 #include "quorum/register.h"
 #include "quorum/chunk.h"
 #include "quorum/garbage.h"
@@ -48,7 +49,8 @@ struct proposal {
     bool unused_id, has_missed_cut;
     bool was_outbid;          /* by a ballot or an epoch, in its last phase, among a quorum that answers */
     bool follows;             /* another one in its batch */
-    uint32_t sent;            /* accepts of the new value that a replica may have taken */
+    bool is_applied;          /* a later value has shown that the new one was chosen */
+    uint32_t sent;            /* accepts of the new value whose outcome is unknown */
     struct paxos_ballot only; /* as in struct swap */
     err_t (*check)(void *);   /* as in register_create_again, or NULL */
     void *context;
@@ -222,7 +224,9 @@ static err_t propose_on(struct proposal *p, struct paxos_ballot ballot, struct s
     struct paxos_history history;
     if (!paxos_history_decode(&history, current.at, current.bytes))
         return E_CORRUPT;
-    p->decision = p->expected ? paxos_decide(&history, &p->expected->history, p->change, p->sent > 0) : PAXOS_APPLIED;
+    p->decision = PAXOS_APPLIED;
+    if (p->expected && !p->is_applied)
+        p->decision = paxos_decide(&history, &p->expected->history, p->change, p->sent > 0);
     if (p->check && p->decision == PAXOS_PROPOSE)
         TRY(p->check(p->context));
     p->has_missed_cut = p->decision == PAXOS_PROPOSE && misses_cut(p);
@@ -342,6 +346,40 @@ static void unclaim_all(struct fs *fs, const struct proposal *batch, size_t coun
     host_wake(&fs->registers->unclaimed);
 }
 
+/* A value is only ever built on a chosen one. So any replica's value that is two versions beyond the expected one tells
+ * which change was chosen in between, even if it is never chosen itself. */
+static enum paxos_decision outcome_in_reply(const struct proposal *p, const struct fanout *f, uint32_t replica)
+{
+    struct paxos_acceptor acceptor;
+    struct paxos_history history;
+    const struct slice value = value_in_reply(f, replica);
+    if (!slice_get(buffer_slice(f->calls[replica].reply), &acceptor, sizeof acceptor) ||
+        paxos_compare(acceptor.accepted, p->expected->ballot) <= 0 ||
+        !paxos_history_decode(&history, value.at, value.bytes) || history.version < p->expected->history.version + 2)
+        return PAXOS_UNKNOWN;
+    return paxos_decide(&history, &p->expected->history, p->change, true);
+}
+
+/* Blocks. Needs no ballot. An applied change still takes another attempt, which waits for the voters' marks. */
+static err_t read_outcome(struct proposal *p)
+{
+    const struct paxos_ballot none = {0};
+    enum paxos_decision outcome = PAXOS_UNKNOWN;
+    struct fanout f;
+    ASSERT(p->expected && p->sent);
+    fanout_begin(&f, p->fs, RPC_READ, p->id, buffer_join(SLICE_OF(none), NO_BYTES));
+    fanout_send(&f, fanout_all(&f));
+    (void)fanout_wait_quorum(&f);
+    for (uint32_t i = 0; i < f.placement.count && outcome == PAXOS_UNKNOWN; i++)
+        if (fanout_with(&f, E_OK) >> i & 1)
+            outcome = outcome_in_reply(p, &f, i);
+    fanout_end(&f);
+    if (outcome != PAXOS_UNKNOWN)
+        p->sent = 0;
+    p->is_applied = outcome == PAXOS_APPLIED;
+    return outcome == PAXOS_CONFLICT ? E_CONFLICT : E_AGAIN;
+}
+
 /* Blocks. Returns whether a proposal needs another attempt. */
 static bool finish_attempt(struct proposal *batch, size_t count)
 {
@@ -354,6 +392,8 @@ static bool finish_attempt(struct proposal *batch, size_t count)
             p->err = finish_accept(p);
         if (p->err == E_AGAIN && p->only.epoch)
             p->err = E_IO;
+        if (p->err == E_AGAIN && p->was_outbid && p->sent && !p->unused_id)
+            p->err = read_outcome(p);
         again |= p->err == E_AGAIN;
     }
     return again;
@@ -487,7 +527,7 @@ static void end_change(struct proposal *p, struct swap *swap)
     swap->result = NULL;
     swap->err = take_result(p, &swap->result);
     swap->is_undecided = !p->err && p->decision == PAXOS_UNKNOWN;
-    if (version && (swap->err == E_CONFLICT || (swap->err && !p->sent)))
+    if (version && (swap->err == E_CONFLICT || (swap->err && !p->sent && !p->is_applied)))
         reaper_add(p->fs,
                    (struct garbage){.kind = GARBAGE_CHUNKS, .id = ((const struct chunk_header *)version->data)->id});
     value_drop(p->chosen);
