@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterator
 from shoalcluster import paths
 from shoalcluster.client import Cluster
 
-from . import backup, fleet, harness, linux_cluster, many_writers, moosefs, shared_files, small_files, snapshots
+from . import backup, fleet, harness, laggards, linux_cluster, many_writers, moosefs, shared_files, small_files, snapshots
 from .kind import Kind
 from .row import Row
 
@@ -144,7 +144,7 @@ def compare_delays(mebibytes: int, with_peer: bool) -> Iterator[Row]:
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--only", choices=("peer", "small", *small_files.PARTS, "scale", "backup", "snapshots", "delay",
-                                           "shared", "writers", "write-back"),
+                                           "shared", "writers", "write-back", "laggards"),
                         help="`small` has the parts " + ", ".join(small_files.PARTS))
     parser.add_argument("--release", default=os.path.join(paths.build_folder(), "release-0.2", "build"),
                         help="the build folder of release 0.2")
@@ -169,7 +169,8 @@ def main() -> int:
               "delay": lambda: compare_delays(size(16, 0)[0], not options.no_moosefs),
               "shared": lambda: measure_shared(options.divide),
               "writers": lambda: measure_on(1024, many_writers.count_flushes),
-              "write-back": lambda: measure_on(256, many_writers.count_lost_files, direct=False)}
+              "write-back": lambda: measure_on(256, many_writers.count_lost_files, direct=False),
+              "laggards": laggards.measure}
     return harness.run("fs", parts, small_files.PARTS if options.only == "small" else options.only and [options.only],
                        workload=harness.workload_of(parser, options, "no_moosefs"))
 

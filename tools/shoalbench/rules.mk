@@ -88,7 +88,7 @@ bench-moves: build
 # BENCH_FS_ARGS="--only peer --divide 10" makes a short trial run.
 BENCH_TARGETS += bench-fs
 .PHONY: bench-fs
-bench-fs: build $(BUILD)/release-0.2.stamp $(BUILD)/release-0.4.stamp
+bench-fs: build $(BUILD)/sim/fs $(BUILD)/release-0.2.stamp $(BUILD)/release-0.4.stamp
 	@PYTHONPATH=tools $(PYTHON) -m shoalbench.files $(BENCH_FS_ARGS)
 
 # make bench-linux: the same Linux programs on Shoal and on Linux. It builds its images as the tests do.

@@ -5,8 +5,7 @@
  *
  * 1. A server is *suspected* from the start of a wait in which it has not passed a probe, or from that of its silence.
  *    The suspicion lasts until it passes one, or nobody here waits for it any more. So it is awaited once, and not for
- *    each
- * of its files.
+ *    each of its files.
  * 2. It may be given up after SILENCE of suspicion, and after one more probe.
  * 3. Only a server that can confirm its own lease gives up another. So an election costs nobody its writes.
  * 4. A probe decides only when to act. Whoever gives up a server fences it (docs/internals/timeouts.md).
