@@ -85,7 +85,8 @@ static void watch_node(uint32_t node, const struct node_set *voters, uint32_t ab
         s->slowed_at = true_now();
     if (!is_member || missing || slow)
         impaired_at = true_now();
-    if (!is_running(node) || missing < s->missing || (is_member && missing <= spare) || world.loss_percent)
+    if (!is_running(node) || missing < s->missing || (is_member && missing <= spare) ||
+        (s->missing <= spare && missing > spare) || world.loss_percent)
         s->hopeful_at = true_now();
     s->lease = lease;
     s->missing = missing;

@@ -6,8 +6,10 @@
  * 1. A server is *suspected* from the start of a wait in which it has not passed a probe, or from that of its silence.
  *    The suspicion lasts until it passes one, or nobody here waits for it any more. So it is awaited once, and not for
  *    each of its files.
- * 2. It may be given up after SILENCE of suspicion, and after one more probe.
- * 3. Only a server that can confirm its own lease gives up another. So an election costs nobody its writes.
+ * 2. It may be given up after SILENCE of suspicion, and after one more probe. When its silence ends, that time
+ *    begins anew once, since it may still be waiting for requests that were lost.
+ * 3. Only a server that can confirm its own lease gives up another, and the time begins anew if it cannot. So an
+ *    election or an outage costs nobody its writes.
  * 4. A probe decides only when to act. Whoever gives up a server fences it (docs/internals/timeouts.md).
  * 5. Release 0.7 takes a probe for a recall of its permits, and passes once it has committed the file. */
 #pragma once

@@ -559,6 +559,7 @@ void register_swap_many(struct fs *fs, struct swap *swaps, size_t count)
         if (batch[i].versioning.chunk)
             save_version(&batch[i], &saving);
     propose(fs, batch, count, host_now());
+    saving.uploads.err = E_INTERRUPTED; /* no proposal needs a version that is not durable by now */
     (void)await_versions(&saving);
     for (size_t i = 0; i < count; i++)
         end_change(&batch[i], &swaps[i]);
