@@ -119,6 +119,23 @@ static void test_closes_of_one_file(void)
     check_that_nothing_is_held();
 }
 
+static void test_closes_of_a_locked_file(void)
+{
+    open_as_alice(1);
+    mutex_unlock(mutex_of(0));
+    for (uint32_t i = 0; i < WRITERS; i++)
+        OK(file_lock(files[i], NEVER, FILE_LOCK_EXCLUSIVE, false, i + 1, i, i));
+    const handle_t next = open_file(name_of(0).text, OPEN_WRITE);
+    mutex_lock(mutex_of(0));
+    start_each(close_own);
+    CHECK_EQUAL(calls_without_worker, 0);
+    check_that_others_work(BOB, "/data/bobs");
+    end_waits(1);
+    OK(file_lock(next, NEVER, FILE_LOCK_EXCLUSIVE, false, WRITERS + 1, 0, WRITERS));
+    os_handle_close(next);
+    check_that_nothing_is_held();
+}
+
 static void test_the_share_of_waiting_calls(void)
 {
     open_as_alice(1);
@@ -154,6 +171,7 @@ int main(void)
     TEST(test_writers_of_one_file);
     TEST(test_writers_of_one_account);
     TEST(test_closes_of_one_file);
+    TEST(test_closes_of_a_locked_file);
     TEST(test_the_share_of_waiting_calls);
     TEST(test_a_killed_writer_writes_nothing);
     return any_failed;

@@ -4,8 +4,9 @@
  * 2. A call may wait for long, and keeps its worker meanwhile. So the calls on one file get only a part of the pool,
  * and those of one user only its share. One worker is always left to receive.
  * 3. Any other call is *parked*, and has no thread. A worker that ends a call goes on with the oldest parked one that
- *    rule 2 now admits.
- * 4. A close that may release locks is never parked, because calls that have workers wait for it. */
+ *    is now admitted.
+ * 4. Calls that have workers wait for a close that may release locks. So such a close is parked only behind others of
+ *    its kind on the same file. */
 #include "files/accounts/holdings.h"
 #include "server/name_space.h"
 
@@ -18,12 +19,14 @@
 #define BYTES_FOR_A_PARKED (24u << 10)  /* the same */
 #define WORKERS_MIN        32u
 #define WORKERS_MAX        1024u
-#define FILE_PARTS         4u /* of the pool, of which one file gets one */
+#define FILE_PARTS         4u  /* of the pool, of which one file gets one */
+#define UNLOCKING_PARTS    16u /* the same, for the closes of rule 4 */
 #define WORKER_POLL        (MILLISECOND / 5)
 
 struct subject {
     uint32_t user;
     uint64_t inode; /* 0: the call is not on an open file */
+    bool unlocks;   /* it is a close of rule 4 */
 };
 
 struct worker {
@@ -102,10 +105,20 @@ void workers_catch_up(uint64_t deadline)
 static struct subject subject_of(uint64_t badge)
 {
     const struct opener *o = badge_opener(badge);
-    return (struct subject){o->user, o->file->id};
+    return (struct subject){.user = o->user, .inode = o->file->id};
 }
 
 enum admission { ADMITTED, FILE_IS_BUSY, USER_IS_BUSY };
+
+/* Rule 4. */
+static bool admits_unlocking(const struct worker *self, uint64_t inode)
+{
+    uint32_t unlocking = 0;
+    for (const struct worker *w = pool; w < pool + workers; w++)
+        if (w->is_busy && w != self && w->subject.unlocks && w->subject.inode == inode)
+            unlocking++;
+    return unlocking < workers_max / UNLOCKING_PARTS;
+}
 
 /* Rule 2, for a call that `self` would take. */
 static enum admission judge(const struct worker *self, struct subject subject)
@@ -157,9 +170,16 @@ static err_t park_request(struct subject subject, const struct service *service,
 static struct parked_call *find_admitted(const struct worker *self)
 {
     const struct subject *busy_file = NULL, *busy_user = NULL;
+    uint64_t unlocking_inode = 0; /* which admits no more closes of rule 4 */
     list_for_each(node, &parked)
     {
         struct parked_call *call = container_of(node, struct parked_call, link);
+        if (call->subject.unlocks) {
+            if (call->subject.inode != unlocking_inode && admits_unlocking(self, call->subject.inode))
+                return call;
+            unlocking_inode = call->subject.inode;
+            continue;
+        }
         if ((busy_file && call->subject.inode == busy_file->inode) ||
             (busy_user && call->subject.user == busy_user->user))
             continue;
@@ -284,7 +304,8 @@ static void on_closed(struct server *server, uint64_t badge)
     if (badge_opener(badge)) {
         w->subject = subject_of(badge);
         drop_abandoned(server, badge);
-        if (badge_close(badge) || judge(w, w->subject) == ADMITTED)
+        w->subject.unlocks = badge_close(badge);
+        if (w->subject.unlocks ? admits_unlocking(w, w->subject.inode) : judge(w, w->subject) == ADMITTED)
             badge_release(badge);
         else
             (void)park(w->subject, badge, NULL);
