@@ -108,6 +108,41 @@ static void expect_timely_write_back(void)
     close_all(FILES);
 }
 
+static void read_all_over(struct fs *fs, void *opener)
+{
+    const uint64_t until = host_now() + 5 * SECOND;
+    while (host_now() < until) {
+        uint8_t byte;
+        uint32_t count;
+        OK(opener_read(opener, below(contents.bytes), &byte, 1, &count));
+        pause_for(MILLISECOND / 10);
+    }
+    running--;
+}
+
+/* The readers wait for the disks in turn, so one of them nearly always has the file's mutex. */
+static void expect_write_back_beside_readers(void)
+{
+    struct opener o;
+    contents = pattern(1, 8 * MIB);
+    OK(opener_open(on(1), "read", OPEN_READ | OPEN_WRITE | OPEN_CREATE, 0644, NO_FENCE, &o));
+    OK(opener_write(&o, 0, contents, NO_ORIGIN));
+    OK(opener_sync(&o));
+    o.flags |= OPEN_DIRECT;
+    OK(opener_open(on(1), "read", OPEN_WRITE, 0, NO_FENCE, &openers[0]));
+    OK(opener_write(&openers[0], 0, pattern(2, 8), NO_ORIGIN));
+    set_transfer_time(20 * MILLISECOND);
+    for (; running < 4; running++)
+        host_spawn(on(1), read_all_over, &o);
+    pause_for(4 * SECOND);
+    EXPECT(!o.file->commit_at);
+    while (running)
+        pause_for(MILLISECOND);
+    set_transfer_time(0);
+    OK(opener_close(&o));
+    close_all(1);
+}
+
 static void expect_shared_buffers(void)
 {
     open_as(ALICE, 0, FILES - 1);
@@ -151,6 +186,7 @@ void scenario_many_writers_on_a_small_node(void)
     expect_bounded_queues();
     expect_timely_write_back();
     expect_shared_buffers();
+    expect_write_back_beside_readers();
 }
 
 /* All that an account was allowed to write fits, although the server's memory could buffer more than the disks hold. */

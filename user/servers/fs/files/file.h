@@ -110,6 +110,7 @@ struct file {
     uint32_t arrivals;      /* syncs, and writes that a commit has held up, since the last commit */
     uint32_t batches;       /* how often buffered writes were committed or dropped */
     bool is_committing;
+    bool has_write_back; /* a task of write_back.c has its mutex, or waits for it */
     struct event batch_ended;
     struct permits permits;
     struct queue_places places; /* of the change that file_retry repeats */

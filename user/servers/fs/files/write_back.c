@@ -31,21 +31,34 @@ static bool is_due(const struct file *file)
     return (file->commit_at && file->commit_at <= host_now()) || file->locks_unpublished;
 }
 
-/* A file that is busy waits for the next pass. */
+/* A busy file waits for the next pass, but only once, since its readers may never leave it idle. */
+static bool needs_task(const struct file *file)
+{
+    if (!is_due(file) || file->has_write_back)
+        return false;
+    if (!file->mutex.held)
+        return true;
+    return file->commit_at && !file->is_committing && file->commit_at + WRITE_BACK_INTERVAL <= host_now();
+}
+
 static void commit_task(struct fs *fs, void *unused)
 {
     struct array *due = &fs->files->due;
     while (due->bytes) {
         due->bytes -= sizeof(uint64_t);
         struct file *file = file_find(fs, ((const uint64_t *)due->at)[due->bytes / sizeof(uint64_t)]);
-        if (!file || file->mutex.held || !is_due(file))
+        if (!file || !needs_task(file))
             continue;
         file->refs++;
+        file->has_write_back = true;
         mutex_lock(&file->mutex);
-        file_commit(file);
-        if (file->locks_unpublished)
-            locks_release(file, 0);
+        if (is_due(file) && !file->mutex.has_failed) { /* another call's failure must not cost these writes */
+            file_commit(file);
+            if (file->locks_unpublished)
+                locks_release(file, 0);
+        }
         mutex_unlock(&file->mutex);
+        file->has_write_back = false;
         file_put(file);
     }
     fs->files->write_backs--;
@@ -54,7 +67,7 @@ static void commit_task(struct fs *fs, void *unused)
 static void list_if_due(struct file *file, void *has_work)
 {
     *(bool *)has_work |= file->commit_at || file->locks_unpublished;
-    if (is_due(file) && !file->mutex.held)
+    if (needs_task(file))
         array_add(&file->fs->files->due, SLICE_OF(file->id));
 }
 

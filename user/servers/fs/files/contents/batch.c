@@ -136,7 +136,7 @@ err_t file_buffer_write(struct file *file, uint64_t offset, struct slice data, s
     if (err)
         return commit_end(file, err, false);
     count_buffered(file);
-    if (is_full(file) || host_now() >= file->commit_at + WRITE_BACK_INTERVAL) /* which skips a busy file */
+    if (is_full(file) || host_now() >= file->commit_at + WRITE_BACK_INTERVAL) /* which is late for a busy file */
         return file_commit(file);
     return E_OK;
 }
