@@ -21,7 +21,8 @@ struct permit_holder {
 struct permit_table {
     struct hash_link link;
     uint64_t id;
-    uint32_t term; /* NO_TERM: only servers of release 0.7 have asked */
+    uint32_t term;       /* NO_TERM: only servers of release 0.7 have asked */
+    uint32_t take_overs; /* how often this server has replaced another arbiter */
     struct array holders;
     struct queue waiting;     /* if it is not empty, a task serves it */
     uint64_t contended_until; /* no permit is for the whole file before that */
@@ -310,8 +311,9 @@ static err_t recall(struct fs *fs, struct permit_table *table, const struct node
 }
 
 /* Blocks. Rule 7. The servers that answer lose nothing, since they commit first. If the outcome of the swap is not
- * known, the table gives no permit before another swap. */
-static err_t begin_term(struct fs *fs, struct permit_table *table)
+ * known, the table gives no permit before another swap. If this server has taken the file over since `take_overs` was
+ * counted, another arbiter has given permits meanwhile. The next step must then recall those first. */
+static err_t begin_term(struct fs *fs, struct permit_table *table, uint32_t take_overs)
 {
     struct node_set others = {0};
     EACH (const struct permit_holder, holder, table->holders) {
@@ -320,7 +322,9 @@ static err_t begin_term(struct fs *fs, struct permit_table *table)
     }
     TRY(recall(fs, table, &others, NULL));
     table->unknown_since = larger(table->unknown_since, 1);
-    const err_t err = term_begin(fs, table->id, &table->term);
+    const err_t err = term_begin(fs, table->id, &table->term, (struct unchanged){&table->take_overs, take_overs});
+    if (table->take_overs != take_overs)
+        return E_OK;
     if (err && err != E_GONE) /* a deleted inode takes no commit */
         return err;
     table->unknown_since = 0;
@@ -334,6 +338,7 @@ static err_t begin_term(struct fs *fs, struct permit_table *table)
 static err_t make_way(struct fs *fs, struct permit_table *table, const struct envelope *request)
 {
     struct node_set nodes = {0};
+    const uint32_t take_overs = table->take_overs;
     bool is_contended = false, needs_term = false;
     EACH (const struct permit_holder, holder, table->holders) {
         if (!must_recall(holder, request))
@@ -346,7 +351,7 @@ static err_t make_way(struct fs *fs, struct permit_table *table, const struct en
         needs_term |= is_in_the_way(holder, request);
     }
     if (!err && needs_term)
-        err = begin_term(fs, table);
+        err = begin_term(fs, table, take_overs);
     if (is_contended)
         table->contended_until = host_now() + PERMIT_TIME;
     return err;
@@ -376,8 +381,9 @@ static err_t add_unknown_holders(struct fs *fs, struct permit_table *table)
 static err_t take_step(struct fs *fs, struct permit_table *table)
 {
     if (table->unknown_since) {
+        const uint32_t take_overs = table->take_overs;
         TRY(add_unknown_holders(fs, table));
-        return begin_term(fs, table);
+        return begin_term(fs, table, take_overs);
     }
     if (must_wait(table, table->waiting.first))
         return make_way(fs, table, table->waiting.first);
@@ -471,6 +477,7 @@ static void serve_close(struct fs *fs, struct envelope *envelope)
 static void note_take_over(struct permit_table *table)
 {
     table->unknown_since = host_now() + PERMIT_TIME;
+    table->take_overs++;
 }
 
 void arbiter_take_over(struct fs *fs, uint64_t id)

@@ -22,14 +22,14 @@ bool term_has_ended(const struct inode *inode, uint64_t term)
 }
 
 /* Blocks. E_AGAIN: the inode has changed meanwhile. */
-static err_t try_begin(struct fs *fs, uint64_t id, uint32_t *term)
+static err_t try_begin(struct fs *fs, uint64_t id, uint32_t *term, struct unchanged guard)
 {
     struct inode inode;
     TRY(inode_read(fs, id, &inode));
     const struct arbitration before = arbitration_of(&inode);
     const struct arbitration next = {fs->runs->own, (uint32_t)larger(before.term, *term) + 1, false};
     err_t err = E_CONFLICT;
-    if (before.arbiter.node == fs->node) {
+    if (before.arbiter.node == fs->node && *guard.counter == guard.value) {
         inode.arbiter = SLICE_OF(next);
         err = inode_swap(fs, &inode, UNSEEN, NULL);
         if (err == E_CONFLICT)
@@ -42,13 +42,13 @@ static err_t try_begin(struct fs *fs, uint64_t id, uint32_t *term)
     return E_OK;
 }
 
-err_t term_begin(struct fs *fs, uint64_t id, uint32_t *term)
+err_t term_begin(struct fs *fs, uint64_t id, uint32_t *term, struct unchanged guard)
 {
     struct retry retry = WHILE_CONFLICTS;
     err_t err = E_AGAIN;
     TRY(volume_open(fs)); /* a request can reach a restarted server before the roster does */
     while (err == E_AGAIN && retry_again(&retry))
-        err = try_begin(fs, id, term);
+        err = try_begin(fs, id, term, guard);
     return err;
 }
 

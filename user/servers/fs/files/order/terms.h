@@ -41,9 +41,16 @@ struct runs {
     uint64_t recall_at;      /* of those, or later. DEADLINE_NEVER: a task is doing it */
 };
 
+/* A counter that other tasks may raise, and the value that it must still have. */
+struct unchanged {
+    const uint32_t *counter;
+    uint32_t value;
+};
+
 struct arbitration arbitration_of(const struct inode *inode);
 bool term_has_ended(const struct inode *inode, uint64_t term);
-/* Blocks. Rule 3. The new term is above `*term`. E_CONFLICT: another server is the arbiter. E_GONE: so is the inode. */
-err_t term_begin(struct fs *fs, uint64_t id, uint32_t *term);
+/* Blocks. Rule 3. The new term is above `*term`. E_CONFLICT: another server is the arbiter, or the guard has
+ * changed. E_GONE: the inode is deleted. */
+err_t term_begin(struct fs *fs, uint64_t id, uint32_t *term, struct unchanged guard);
 /* Rule 5. Does not block; while it is false, a task works on it. */
 bool terms_continue_earlier_runs(struct fs *fs);
