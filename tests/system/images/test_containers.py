@@ -128,6 +128,18 @@ def test_a_folder_above_a_volume_keeps_its_name(cluster):
     assert "busy" in inside(cluster, "/data/v/db:/var/lib/db", "mv /etc /etc2; mv /run /run2; ! mv /var /moved")
 
 
+@pytest.mark.parametrize("target", ["/work", "/data", "/var/lib/db"])
+def test_mv_does_not_empty_a_volume(cluster, target):
+    sh(cluster, "mkdir -p /data/kept; echo kept >/data/kept/f")
+    script = f"cd /; for top in {target} {target}/ {target[1:]} /shoal/data; do ! mv $top /moved; done; ! test -e /moved"
+    assert inside(cluster, f"/data/kept:{target}", script).count("busy") == 4
+    assert sh(cluster, "cat /data/kept/f") == "kept"
+
+
+def test_mv_does_not_empty_data(cluster):
+    assert "busy" in sh(cluster, "image run box mv /data /moved", 1) and "busy" in sh(cluster, "mv /data/ /tmp/moved", 1)
+
+
 def test_bad_volumes_are_named(cluster):
     assert "/data/absent: No such file" in sh(cluster, "run --image box --volume /data/absent:/v:ro true", 126)
     assert "the image has a file" in sh(cluster, "run --image box --volume /data:/etc/app.conf true", 126)

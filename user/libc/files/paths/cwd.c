@@ -39,6 +39,15 @@ static bool is_fixed(const char *absolute)
     return !absolute[1] || (!shoal_root() && !chroot_is_set && !strchr(absolute + 1, '/') && absolute[1] != '.');
 }
 
+/* A lookup of "." needs the permission to search. A server of an earlier release may not take that request. */
+static err_t check_search(handle_t server, enum mount mount, handle_t directory)
+{
+    struct file_attributes a;
+    const struct start dot = {.mount = mount, .directory = directory, .path = "."};
+    const err_t err = path_send_attributes(server, &dot, &a);
+    return err == E_ACCESS || mount >= NET_FIRST ? err : E_OK;
+}
+
 err_t path_enter_directory(handle_t server, const struct start *s, void *directory_out)
 {
     struct opening o = {.flags = OPEN_DIRECTORY | OPEN_NAME_ONLY};
@@ -55,8 +64,8 @@ err_t path_enter_directory(handle_t server, const struct start *s, void *directo
     o.flags = OPEN_DIRECTORY;
     if (err == E_INVALID) /* a server of release 0.3 or earlier */
         err = path_send_open(server, s, &o);
-    if (!err && s->mount >= NET_FIRST) { /* a lookup of "." needs the server's permission to search */
-        err = path_send_attributes(server, &(struct start){.mount = s->mount, .directory = o.handle, .path = "."}, &a);
+    if (!err) {
+        err = check_search(server, s->mount, o.handle);
         if (err)
             os_handle_close(o.handle);
     }

@@ -300,6 +300,13 @@ static bool is_volume(const struct start *s)
     return s->directory && s->name && !chroot_is_set && volumes_have_target(s->name);
 }
 
+bool mount_is_top(const struct start *s)
+{
+    if (s->mount == DATA && !s->directory)
+        return strcmp(s->path, MOUNT_DATA) == 0 || strcmp(s->path, MOUNT_DATA "/") == 0;
+    return mount_is_shared(s->mount) && (is_volume(s) || net_is_top(s));
+}
+
 /* An open directory has ended with its server, so only an absolute path waits for the next one. */
 static err_t send_to_data(const struct start *s, path_request *request, void *context)
 {

@@ -519,7 +519,7 @@ static err_t call_pair(struct route r[2], path_request *request, void *context)
     TRY(advance_to_end(&r[0]));
     TRY(advance_to_end(&r[1]));
     r[0].start.follow = false;
-    if (request == path_send_rename && net_is_top(&r[0].start)) /* after E_CROSS_DEVICE, `mv` would empty the mount */
+    if (request == path_send_rename && mount_is_top(&r[0].start)) /* after E_CROSS_DEVICE, `mv` would empty it */
         return E_BUSY;
     if (r[0].start.mount != r[1].start.mount)
         return E_CROSS_DEVICE;

@@ -98,6 +98,8 @@ void mount_forget_top(void);
 const char *mount_inherited_path(const char *absolute);
 /* Turns the path that its server gave for an open directory into this process's path. */
 err_t mount_path_of(handle_t directory, char path[PATH_MAX_BYTES]);
+/* Whether the start is the absolute path of /data, a volume or an NFS mount. */
+bool mount_is_top(const struct start *s);
 bool name_is_site_path(const struct shown_name *name); /* it begins with the site path of an NFS mount */
 
 /* ---- chroot.c ---- */

@@ -380,9 +380,11 @@ bool volumes_exist(void)
 
 bool volumes_have_target(const char *absolute)
 {
-    for (const struct volume *v = learn() ? NULL : volumes; v; v = v->next)
-        if (strcmp(absolute, v->target) == 0)
+    for (const struct volume *v = learn() ? NULL : volumes; v; v = v->next) {
+        const char *rest = below(absolute, v->target);
+        if (rest && !rest[strspn(rest, "/")])
             return true;
+    }
     return false;
 }
 

@@ -27,7 +27,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <time.h>
 #include <unistd.h>
@@ -168,7 +167,7 @@ static bool enter_home(const char *name)
     setenv("LOGNAME", name, 1);
     if (client.is_rescue && !sched_path_is_under(home, MOUNT_DATA) && !does_homes_server_answer())
         return go_without_home();
-    if (chdir(home) == 0 && stat(".", &(struct stat){0}) == 0) /* only a lookup checks the permission to search */
+    if (chdir(home) == 0)
         return true;
     const int error = errno;
     const bool has_data_failed =
