@@ -138,8 +138,8 @@ def test_a_primary_group_that_the_cluster_has_reads_back_as_it_was_set(clients):
         clients.sh.until(lambda: not ok(clients.alice("cd /net/open/shared; rm -f new; touch new")) and
                          clients.server.shell("stat -c %g /open/shared/new") == "2000\n", "the new id applies")
         script = ("cd /net/open/shared; chgrp alice new; mkdir lab; chgrp lab lab; chmod g+s lab; touch lab/f;"
-                  "stat -c %G new lab lab/f")
-        assert ok(clients.alice(script)).split() == ["alice", "lab", "lab"]
+                  "touch ours; chmod 660 ours; stat -c %G new lab lab/f ours")
+        assert ok(clients.alice(script)).split() == ["alice", "lab", "lab", "lab"]
         assert clients.sh("stat -c %G /net/open/shared/new") == "lab\n"
     finally:
         clients.sh("access site set alice 1001 100")
@@ -151,3 +151,10 @@ def test_only_an_elf_file_runs_without_read_permission(clients, top):
                "echo 'echo password' >script; cp true closed; chmod 711 echo true script; chmod 700 closed")
     done = clients.alice(f"cd {top}/secret; ./true && ./echo runs; ./script; ./closed; head -c 4 echo")
     assert done.stdout == b"runs\n" and done.stderr.count(b"Permission denied") == 3
+
+
+@pytest.mark.parametrize("top", ["/net/open", "/data", "/tmp"])
+def test_entering_a_directory_needs_the_permission_to_search(clients, top):
+    clients.sh(f"mkdir -m 755 {top}/doors; cd {top}/doors; mkdir -m 744 listed; mkdir -m 711 searched")
+    done = clients.alice(f"cd {top}/doors; (cd searched && pwd); (cd listed && pwd); cd {top}/doors/listed && pwd")
+    assert done.stdout.decode() == f"{top}/doors/searched\n" and done.stderr.count(b"Permission denied") == 2

@@ -131,7 +131,8 @@ def check_results(alice, bob, relay, folder, job):
         assert is_whole
     assert sorted((folder / "nodes").read_text().split()) == ["node1", "node2", "node3"]
     assert {(path.stat().st_uid, path.stat().st_gid) for path in (folder, *folder.iterdir())} == {PEOPLE["alice"]}
-    assert alice(f"stat -c '%U:%G %a' {folder.name}/* | uniq") == "alice:lab 600\n"
+    assert alice(f"stat -c '%U:%G %a' {folder.name}/* | uniq") == "alice:alice 600\n"
+    assert bob(f"stat -c '%U:%G %a' /net/home/alice/{folder.name}/* | uniq") == "alice:lab 600\n"
 
     refused = bob.attempt(f"cat /net/home/alice/{folder.name}/*")
     assert not refused.stdout and refused.stderr.count(b"Permission denied") == 7

@@ -250,13 +250,21 @@ static bool inherits_group(const struct node *node)
     return directory && directory->attributes.mode & S_ISGID && directory->attributes.gid == node->attributes.gid;
 }
 
+/* With an ACL, the group's bits are the most that the group can have. */
+static bool favors_group(const struct node *node)
+{
+    const uint32_t mode = node->attributes.mode;
+    return (mode >> 3 & ~mode & S_IRWXO) != 0;
+}
+
 /* A private group without a site id is stored as its account's primary gid. So that gid reads back as the private group
- * where /data would have that: on the account's own files, outside set-group-id directories. It also does if the
- * cluster has no group with that gid, since a program would not know otherwise that it is a member. */
+ * where /data would have that: on the account's own files, outside set-group-id directories. But a group that may do
+ * more than everybody is never hidden. The private group also stands for a primary gid that no group of the cluster
+ * has, since a program would not know otherwise that it is a member. */
 static struct file_attributes describe_for(const struct node *node, const struct client *client)
 {
     struct file_attributes a = node_describe(node);
-    const bool is_private = node->attributes.uid == client->who->uid && !inherits_group(node);
+    const bool is_private = node->attributes.uid == client->who->uid && !inherits_group(node) && !favors_group(node);
     if (node->attributes.gid == client->who->gid && (is_private || a.group == OWNER_UNMAPPED) &&
         has_only_primary_group(client))
         a.group = client->user;
