@@ -1,4 +1,4 @@
-HOST_SRCS_nfs := $(NFS_CLIENT) $(VFS_RULES) $(VFS_EVENTS) lib/base/crc32c.c $(addprefix tests/host/,lib/base_assert.c nfs/stub.c nfs/world.c)
+HOST_SRCS_nfs := $(NFS_CLIENT) $(VFS_RULES) $(VFS_EVENTS) lib/base/crc32c.c lib/base/shares.c $(addprefix tests/host/,lib/base_assert.c nfs/stub.c nfs/world.c)
 HOST_FLAGS_nfs := $(NFS_INCLUDE) -Ilib/base/include -Iuser/libos/include
 HOST_NEEDS_nfs := $(THIRD)/libnfs/src.stamp
 HOST_ARCHIVES_nfs := $(HOST_OUT)/nfs/libnfs/libnfs.a

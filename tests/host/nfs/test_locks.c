@@ -235,6 +235,60 @@ static void test_a_request_waits_while_the_whole_server_is_away(void)
     clock_runs = false;
 }
 
+static struct opened *open_for(uint32_t user, const char *name)
+{
+    struct opened *file = must_open(alice, name, OPEN_READ);
+    file->user = user;
+    return file;
+}
+
+static void test_a_refused_note_delays_only_those_of_its_account(void)
+{
+    stub_put("one", "", 0666);
+    stub_put("two", "", 0666);
+    stub_put("three", "", 0666);
+    struct opened *files[] = {open_for(40001, "one"), open_for(40001, "two"), open_for(40002, "three")};
+    CHECK_EQUAL(lock(files[0], FILE_LOCK_SHARED), E_OK);
+    peers.refuses_notes = true;
+    CHECK_EQUAL(lock(files[1], FILE_LOCK_SHARED), E_OK);
+    peers.refuses_notes = false;
+    CHECK(peers.payer.user == 40001 && peers.payer.files == 2);
+    CHECK_EQUAL(lock(files[2], FILE_LOCK_SHARED), E_OK);
+    CHECK(peers.payer.user == 40002 && peers.payer.files == 1);
+    for (size_t i = 0; i < 3; i++)
+        opened_release(files[i]);
+    locks_end();
+}
+
+static uint32_t granted_waits, refused_waits;
+
+static void wait_in_thread(void *file)
+{
+    client_enter();
+    const err_t err = locks_set(file, range(FILE_LOCK_SHARED, 0, 0), true);
+    granted_waits += err == E_OK;
+    refused_waits += err == E_FULL;
+    client_leave();
+}
+
+static void test_an_account_leaves_waiters_to_its_colleague(void)
+{
+    enum { WAITERS = 512, SHARE = 420 };
+    struct opened *greedy = open_for(40001, "file"), *colleague = open_for(40002, "file");
+    peers.granted_shares = 0;
+    CHECK_EQUAL(lock(first, FILE_LOCK_EXCLUSIVE), E_OK);
+    for (uint32_t i = 0; i < WAITERS; i++)
+        CHECK(host_start_thread(wait_in_thread, greedy));
+    AWAIT(refused_waits == WAITERS - SHARE);
+    CHECK(host_start_thread(wait_in_thread, colleague));
+    AWAIT(peers.granted_shares == SHARE + 1);
+    CHECK_EQUAL(lock(first, FILE_UNLOCKED), E_OK);
+    AWAIT(granted_waits + refused_waits == WAITERS + 1);
+    CHECK_EQUAL(granted_waits, SHARE + 1);
+    opened_release(greedy);
+    opened_release(colleague);
+}
+
 static void test_a_lock_ends_with_its_file(void)
 {
     CHECK_EQUAL(lock(second, FILE_LOCK_SHARED), E_OK);
@@ -267,6 +321,8 @@ int main(void)
     RUN(test_writes_under_a_lost_lock_are_not_sent);
     RUN(test_a_release_in_the_grace_period_follows_later);
     RUN(test_a_grant_whose_reply_was_lost_is_released);
+    RUN(test_a_refused_note_delays_only_those_of_its_account);
+    RUN(test_an_account_leaves_waiters_to_its_colleague);
     RUN(test_a_request_waits_while_the_whole_server_is_away);
     RUN(test_a_lock_ends_with_its_file);
     return 0;

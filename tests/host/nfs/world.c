@@ -2,6 +2,7 @@
 
 #include <base/compare.h>
 #include <errno.h>
+#include <os/shares.h>
 #include <unistd.h>
 
 enum { PAGES = FILE_BYTES / PAGE_BYTES };
@@ -122,9 +123,17 @@ bool host_ask_to_release(uint32_t prefix, uint32_t owner, uint32_t user, const v
     return is_left;
 }
 
-bool host_note_locked(const void *handle, uint32_t handle_bytes, uint32_t user)
+bool os_share_grants(uint32_t user, struct share_use use, uint64_t wanted, const char *resource)
+{
+    const bool is_granted = share_grants(user, use, wanted);
+    peers.granted_shares += is_granted;
+    return is_granted;
+}
+
+bool host_note_locked(const void *handle, uint32_t handle_bytes, const struct payer *payer)
 {
     client_enter();
+    peers.payer = *payer;
     const bool is_written = !peers.refuses_notes;
     peers.has_note |= is_written;
     peers.notes_written++;

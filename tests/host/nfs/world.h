@@ -53,6 +53,8 @@ extern struct peers {
     uint32_t left_id;              /* of a lock that its client would release */
     bool has_note, refuses_notes;
     uint32_t notes_written;
+    struct payer payer; /* of the last note */
+    uint32_t granted_shares;
 } peers;
 extern const struct identity *alice, *bob;
 

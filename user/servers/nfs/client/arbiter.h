@@ -10,6 +10,12 @@
 
 #define LOCK_ID_BITS 12u /* of an owner's id at the server, after the client's prefix */
 
+/* Whose share of the cluster's keys a locked file counts for. */
+struct payer {
+    uint32_t user;  /* Shoal's id */
+    uint32_t files; /* of this client that count for the user */
+};
+
 /* What this client has or wants on a range of a file. */
 struct claim {
     struct node *node;
@@ -17,6 +23,7 @@ struct claim {
     uint64_t first, last;
     uint32_t type; /* enum file_lock_type */
     uint64_t term; /* in any other, a call about it gives E_BUSY */
+    struct payer payer;
 };
 
 /* All but `term` block. Only `await`, `problem` and `clear_way` may take longer than some seconds.

@@ -7,6 +7,7 @@
 struct file_event;
 struct node;
 struct pages;
+struct payer;
 
 uint64_t host_now(void); /* monotonic; also without the mutex */
 /* `reason` is a sentence without a period. */
@@ -41,7 +42,7 @@ bool host_ask_to_release(uint32_t prefix, uint32_t owner, uint32_t user, const v
 
 /* Without the mutex, and both block for seconds at most. They write and delete the cluster's note of a locked file, and
  * return whether that has surely succeeded. */
-bool host_note_locked(const void *handle, uint32_t handle_bytes, uint32_t user);
+bool host_note_locked(const void *handle, uint32_t handle_bytes, const struct payer *payer);
 bool host_drop_note(const void *handle, uint32_t handle_bytes);
 
 /* Site ids as Shoal's. */

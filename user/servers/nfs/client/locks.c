@@ -11,15 +11,16 @@
  * lock that the arbiter has forgotten is *lost*: the unsent writes fail, and so do reads and writes through its open
  * file until it is released.
  * 6. If the arbiter keeps locks after their client's end, the cluster has a *note* of each locked file. The node's next
- *    client settles those files. A note outlasts its locks by some seconds, since most files are locked again soon. */
+ *    client settles those files. A note outlasts its locks by some seconds, since most files are locked again soon.
+ * 7. An account gets only its share of the waiters, and of the keys that notes and the cluster's arbiter take. */
 #include <base/compare.h>
 #include <stdlib.h>
 
 #include "arbiter.h"
 #include "host.h"
+#include "lock_accounts.h"
 #include "opened.h"
 
-#define WAITERS_MAX    512u /* each takes a worker */
 #define FIRST_PAUSE_NS (20 * MILLISECOND)
 #define CHECK_NS       (5 * SECOND)
 #define NOTE_KEPT_NS   (10 * SECOND)
@@ -37,7 +38,7 @@ struct locks {
     struct node *node;
     const struct arbiter *arbiter;
     const struct identity *who; /* the last to lock it, who also settles it */
-    uint32_t user;              /* Shoal's id of that one */
+    struct account *account;    /* of that one */
     struct gate gate;           /* for each change of `held`, of the arbiter's locks and of the note */
     uint32_t visitors;          /* threads that use this structure */
     uint32_t closers;           /* of those, the ones that are about to release a closed file's locks */
@@ -53,11 +54,11 @@ struct waiting {
     struct list in_all;
     const struct locks *locks;
     const struct vfs_lock *wanted;
+    struct account *account; /* once it counts as a waiter */
 };
 
 static struct list locked = LIST_INIT(locked);
 static pthread_cond_t never = PTHREAD_COND_INITIALIZER;
-static uint32_t waiters;
 static struct list requests = LIST_INIT(requests); /* struct waiting */
 
 static struct held *held_of(const struct list *item)
@@ -71,6 +72,24 @@ static bool is_postponed(err_t err)
 }
 
 /* ---- the locks of one file ---- */
+
+static err_t assign(struct locks *l, const struct identity *who, uint32_t user)
+{
+    struct account *a = account_of(user);
+    if (!a)
+        return E_FULL;
+    if (l->account)
+        l->account->payer.files--;
+    a->payer.files++;
+    l->account = a;
+    l->who = who;
+    return E_OK;
+}
+
+static struct payer payer_of(const struct locks *l)
+{
+    return l->account ? l->account->payer : (struct payer){0};
+}
 
 static bool has_same_owner(const struct vfs_lock *a, const struct vfs_lock *b)
 {
@@ -119,13 +138,13 @@ static struct held *held_through(const struct opened *file, bool must_be_lost)
 
 static struct claim claim_of(const struct locks *l, const struct held *h)
 {
-    return (struct claim){l->node, h->who, h->lock.first, h->lock.last, h->lock.type, l->term};
+    return (struct claim){l->node, h->who, h->lock.first, h->lock.last, h->lock.type, l->term, payer_of(l)};
 }
 
 /* A range that begins at `first` and ends at `last` or before, and in which the cover is of one type. */
 static struct claim cover_from(const struct locks *l, uint64_t first, uint64_t last)
 {
-    struct claim cover = {l->node, l->who, first, last, FILE_UNLOCKED, l->term};
+    struct claim cover = {l->node, l->who, first, last, FILE_UNLOCKED, l->term, payer_of(l)};
     uint64_t covered_last = first;
     list_for_each(item, &l->held)
     {
@@ -256,17 +275,18 @@ static err_t raise_cover(struct locks *l, const struct held *wanted)
 /* A lock is granted without its note if the cluster cannot store one now. The note then follows later. */
 static void write_note(struct locks *l)
 {
-    static uint64_t next_ns;
-    if (l->is_noted || !l->arbiter->clear_way || host_now() < next_ns)
+    ASSERT(l->account);
+    if (l->is_noted || !l->arbiter->clear_way || host_now() < l->account->next_note_ns)
         return;
+    const struct payer payer = payer_of(l);
     l->may_be_noted = true;
     client_will_block();
     client_leave();
-    const bool is_noted = host_note_locked(l->node->handle, l->node->handle_bytes, l->user);
+    const bool is_noted = host_note_locked(l->node->handle, l->node->handle_bytes, &payer);
     client_enter();
     l->is_noted = is_noted;
     if (!is_noted)
-        next_ns = host_now() + NOTE_RETRY_NS;
+        l->account->next_note_ns = host_now() + NOTE_RETRY_NS;
 }
 
 static void drop_note(struct locks *l)
@@ -290,6 +310,8 @@ static void leave(struct locks *l)
 {
     if (--l->visitors || has_claims(l) || l->may_be_noted)
         return;
+    if (l->account)
+        l->account->payer.files--;
     l->node->locks = NULL;
     node_release(l->node);
     list_remove(&l->in_all);
@@ -440,8 +462,7 @@ static err_t acquire(struct locks *l, const struct opened *file, const struct he
     TRY(prepare(l));
     if (local_conflict(l, &wanted->lock))
         return E_AGAIN;
-    l->who = file->who;
-    l->user = file->user;
+    TRY(assign(l, file->who, file->user));
     write_note(l);
     *is_remote_out = true;
     TRY(change(l, wanted));
@@ -485,21 +506,18 @@ static const struct vfs_lock *blocker_of(const struct vfs_lock *owner)
     return NULL;
 }
 
-static err_t acquire_or_wait(const struct opened *file, const struct held *wanted, bool waits)
+static err_t acquire_or_wait(const struct opened *file, const struct held *wanted, bool waits, struct waiting *w)
 {
     for (uint64_t pause = FIRST_PAUSE_NS;; pause = smaller(2 * pause, SECOND)) {
-        err_t err = acquire_once(file, wanted, waits, !waits || pause == FIRST_PAUSE_NS || pause == SECOND);
+        const err_t err = acquire_once(file, wanted, waits, !waits || pause == FIRST_PAUSE_NS || pause == SECOND);
         if (!is_postponed(err) && (err != E_AGAIN || !waits))
             return err;
         if (err == E_AGAIN &&
             vfs_lock_would_deadlock(&wanted->lock, local_conflict(file->node->locks, &wanted->lock), blocker_of))
             return E_DEADLOCK;
-        if (err == E_AGAIN && waiters >= WAITERS_MAX)
-            return E_FULL;
-        waiters++;
-        err = client_pause(&file->node->progress, pause);
-        waiters--;
-        TRY(err);
+        if (err == E_AGAIN && !w->account)
+            TRY(account_begin_wait(file->user, &w->account));
+        TRY(client_pause(&file->node->progress, pause));
     }
 }
 
@@ -509,7 +527,9 @@ static err_t request(const struct opened *file, const struct held *wanted, bool 
     list_init(&w.in_all);
     if (waits)
         list_append(&requests, &w.in_all);
-    const err_t err = acquire_or_wait(file, wanted, waits);
+    const err_t err = acquire_or_wait(file, wanted, waits, &w);
+    if (w.account)
+        account_end_wait(w.account);
     list_remove(&w.in_all);
     return err;
 }
@@ -668,15 +688,16 @@ static err_t visit_handle(const nfs_fh3 *handle, const struct identity *who, str
 static err_t settle_whole(struct locks *l, const struct identity *who, uint32_t user)
 {
     TRY(gate_enter(&l->gate));
-    if (!has_claims(l)) {
-        l->who = who;
-        l->user = user;
+    err_t err = E_OK;
+    if (!has_claims(l))
+        err = assign(l, who, user);
+    if (!err) {
+        unsettle(l, 0, UINT64_MAX);
+        l->may_be_noted = true;
+        settle(l);
     }
-    unsettle(l, 0, UINT64_MAX);
-    l->may_be_noted = true;
-    settle(l);
     gate_leave(&l->gate);
-    return E_OK;
+    return err ? E_NO_MEMORY : E_OK;
 }
 
 err_t locks_adopt(const nfs_fh3 *handle, const struct identity *who, uint32_t user)

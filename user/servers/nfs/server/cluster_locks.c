@@ -49,6 +49,7 @@ struct membership {
 struct attempt {
     struct membership member;
     struct vfs_lock wanted;
+    struct payer payer;
     char prefix[SHOAL_KEY_MAX + 1], own_key[SHOAL_KEY_MAX + 1];
     char any_guard[GUARD_NAME_BYTES], exclusive_guard[GUARD_NAME_BYTES];
 };
@@ -274,7 +275,8 @@ static err_t try_to_set(const struct attempt *a)
     const bool voids = type == FILE_UNLOCKED && !old.count;
     const err_t refusal = is_release ? E_BUSY : E_FULL;
     apply(&old, a->wanted, &new);
-    if (new.count > (is_release ? RANGES_MAX : GRANTED_MAX) || (new.count && !old.count && !peers_may_add_key()))
+    if (new.count > (is_release ? RANGES_MAX : GRANTED_MAX) ||
+        (new.count && !old.count && !peers_may_add_key(&a->payer)))
         return refusal;
     shoal_txn_begin(&txn);
     shoal_txn_if_held(&txn, a->member.lock.name, a->member.lock.fence);
@@ -305,7 +307,8 @@ static err_t begin(struct attempt *a, const struct claim *c)
     char digits[HANDLE_DIGITS_BYTES];
     if (!c->term || c->term != term())
         return E_BUSY;
-    *a = (struct attempt){.member = membership, .wanted = {.first = c->first, .last = c->last, .type = c->type}};
+    *a = (struct attempt){
+        .member = membership, .payer = c->payer, .wanted = {.first = c->first, .last = c->last, .type = c->type}};
     const uint32_t server = crc32c(0, the_mount.host, strlen(the_mount.host));
     const unsigned pair = crc32c(server, c->node->handle, c->node->handle_bytes) % GUARD_PAIRS;
     snprintf(a->prefix, sizeof a->prefix, ".shoal/nfs/ranges/%" PRIx32 ".%s/", server,

@@ -20,11 +20,11 @@ static const char *key_of(const void *handle, uint32_t handle_bytes, char key_ou
     return key_out;
 }
 
-bool host_note_locked(const void *handle, uint32_t handle_bytes, uint32_t user)
+bool host_note_locked(const void *handle, uint32_t handle_bytes, const struct payer *payer)
 {
     char key[SHOAL_KEY_MAX + 1], value[sizeof "4294967295"];
-    const int bytes = snprintf(value, sizeof value, "%u", (unsigned)user);
-    return peers_may_add_key() &&
+    const int bytes = snprintf(value, sizeof value, "%u", (unsigned)payer->user);
+    return peers_may_add_key(payer) &&
            !shoal_put(shoal_cluster(), os_deadline_ms(CALL_MS), key_of(handle, handle_bytes, key), value, (size_t)bytes,
                       SHOAL_ANY_REVISION, NULL);
 }

@@ -7,6 +7,7 @@
 #include <inttypes.h>
 #include <os/fence.h>
 #include <os/service.h>
+#include <os/shares.h>
 #include <os/startup.h>
 #include <os/syscall.h>
 #include <stdio.h>
@@ -19,7 +20,8 @@
 #define WARN_AFTER_TRIES   8u
 #define FIND_MS            1000u /* the other node may be down */
 #define RELEASE_MS         5000u /* its client may have to start and mount */
-#define TABLES_PERCENT_MAX 75u
+#define TABLES_PERCENT_MAX 80u
+#define KEYS_PER_PERCENT   100u /* of the smallest tables */
 #define START_PAUSE_US     20000u
 
 /* ---- appends ---- */
@@ -103,12 +105,18 @@ uint32_t peers_lock_id(uint32_t mount_number, uint32_t *node_out)
            (uint32_t)(status.cluster_id[0] % (1u << LOCK_ID_BITS));
 }
 
-bool peers_may_add_key(void)
+/* The tables do not know whose lock a key is, and a client knows only its own. So it counts the free space as if the
+ * tables were the smallest, which leaves room for the account's locks on other nodes. */
+bool peers_may_add_key(const struct payer *payer)
 {
     struct cluster_status status;
     uint32_t bytes;
-    return !cluster_status(os_startup_handle(STARTUP_CLUSTER), DEADLINE_NEVER, &status, sizeof status, &bytes) &&
-           status.tables_used_percent < TABLES_PERCENT_MAX;
+    if (cluster_status(os_startup_handle(STARTUP_CLUSTER), DEADLINE_NEVER, &status, sizeof status, &bytes))
+        return false;
+    const struct share_use use = {.capacity = (uint64_t)TABLES_PERCENT_MAX * KEYS_PER_PERCENT,
+                                  .used = (uint64_t)status.tables_used_percent * KEYS_PER_PERCENT,
+                                  .held = payer->files};
+    return os_share_grants(payer->user, use, 1, "keys for locks on NFS");
 }
 
 char *peers_handle_digits(const void *handle, uint32_t handle_bytes, char digits_out[HANDLE_DIGITS_BYTES])

@@ -48,7 +48,7 @@ uint32_t peers_lock_id(uint32_t mount_number, uint32_t *node_out);
 /* Blocks. Takes the cluster's lock with the name in `lock`. */
 err_t peers_lock(struct end_lock *lock, uint64_t deadline);
 /* Whether the cluster's tables can spare a key for a locked file. Programs must not take their last part. */
-bool peers_may_add_key(void);
+bool peers_may_add_key(const struct payer *payer);
 void peers_note_time(struct end_lock *lock); /* before the cluster is asked about it */
 char *peers_handle_digits(const void *handle, uint32_t handle_bytes, char digits_out[HANDLE_DIGITS_BYTES]);
 err_t serve_release_lock(struct request *r, const struct net_mounts_release_lock_in *in,
