@@ -37,7 +37,7 @@ def site(request, tmp_path_factory):
            "access import --passwd - --homes /net/home --apply")
         sh.until(lambda: all("/net/home" in sh("echo /net/*", node) for node in (2, 3)), "all nodes have the record")
         ok(run("musl-gcc", "-static", "-s", Path(__file__).with_name("home_user.c"), "-o", home / "home_user"))
-        yield sh, carol, home
+        yield sh, carol, home, server
 
 
 @pytest.fixture(scope="module")
@@ -50,7 +50,7 @@ class Work:
     """A directory in the home, and a job of the same name. `real` is the directory at the server."""
 
     def __init__(self, site, name):
-        self.sh, self.carol, home = site
+        self.sh, self.carol, home, self.server = site
         self.name, self.real, self.path = name, home / name, f"/net/home/carol/{name}"
         self.waiting, self.stop = movable.waiting(name), f"/data/{name}.stop"
         self(f"mkdir {name}", "/net/home/carol")
@@ -401,6 +401,32 @@ def test_the_output_file_goes_back_to_the_start(work):
     work.await_log("starts from the beginning: it was lost before its first checkpoint")
     work.finish()
     assert has_each_line_once(output)
+
+
+@pytest.mark.parametrize("site", ["linux"], indirect=True)
+@pytest.mark.parametrize("is_saved", [False, True])
+def test_the_new_output_file_admits_the_same_people(work, is_saved):
+    """The group's bits of the mode are the ACL's mask here, and the group has no access."""
+    submit_counter(work, "--exclude=node1 -o log.out", checkpoint="1h")
+    at_server, log = work.server.shell, f"/home/carol/{work.name}/log.out"
+    before = at_server(f"chmod 600 {log}; setfacl -m u:3000:r {log}; getfacl -cnp {log}")
+    if is_saved:
+        work.suspend()
+        work.resume()
+    work.lose()
+    work.await_log("The later output is kept" if is_saved else "starts from the beginning")
+    work.finish()
+    assert "user:3000:r--" in before and at_server(f"getfacl -cnp {log}") == before
+    assert has_each_line_once(work.real / "log.out")
+
+
+@with_one_server
+def test_two_paths_of_the_output_file_go_back_together(work):
+    submit_counter(work, "--exclude=node1 -o log.out -e ./log.out", checkpoint="1h")
+    work.lose()
+    work.await_log("starts from the beginning")
+    work.finish()
+    assert has_each_line_once(work.real / "log.out")
 
 
 @with_one_server

@@ -12,6 +12,7 @@
 #include <base/compare.h>
 #include <base/vector.h>
 #include <idl/names.h>
+#include <jobs/output_access.h>
 #include <os/memory.h>
 #include <string.h>
 
@@ -90,18 +91,16 @@ static void copy_bytes(const struct output *o, handle_t from, handle_t to)
     must_for(o, file_sync(to, soon()));
 }
 
-/* The copy stays private unless it can have the original's group. */
-static handle_t make_copy(const struct output *o, handle_t original, const struct file_attributes *a)
+static handle_t make_copy(const struct output *o, handle_t original)
 {
-    struct file_attributes made;
+    struct output_access access;
     handle_t copy;
     (void)names_unlink(o->client, soon(), false, o->copy_path); /* a lost node may have left one */
     must_for(o, names_open(o->client, soon(), OPEN_WRITE | OPEN_CREATE | OPEN_EXCLUSIVE, 0600, o->copy_path, &copy,
                            NULL, NULL));
     copy_bytes(o, original, copy);
-    must_for(o, file_attributes(copy, soon(), &made, sizeof made, NULL));
-    if (made.group == a->group || !file_change(copy, soon(), CHANGE_GROUP, 0, 0, a->group, 0, 0))
-        must_for(o, file_change(copy, soon(), CHANGE_MODE, a->mode, 0, 0, 0, 0));
+    must_for(o, output_access_read(original, soon(), &access));
+    must_for(o, output_access_give(copy, soon(), &access));
     return copy;
 }
 
@@ -130,7 +129,7 @@ void nfs_output_copy(uint32_t number, const struct saved_net_file *saved)
     must_for(&o, file_attributes(original, soon(), &a, sizeof a, NULL));
     require_in_place(&o, &a);
     *VECTOR_ADD(&outputs, resize) = o;
-    const handle_t copy = make_copy(&o, original, &a);
+    const handle_t copy = make_copy(&o, original);
     refer_to_copy(&o, copy);
     os_handle_close(copy);
     os_handle_close(original);

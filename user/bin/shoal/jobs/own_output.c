@@ -3,6 +3,7 @@
 #include <abi/net_mounts.h>
 #include <fcntl.h>
 #include <idl/file.h>
+#include <jobs/output_access.h>
 #include <jobs/store.h>
 #include <shoal/fd.h>
 #include <shoal/files.h>
@@ -10,11 +11,28 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#define WRITING (O_WRONLY | O_CREAT | O_TRUNC | O_APPEND | O_NOFOLLOW)
+
 /* An earlier attempt may still run on a node that was paused or cut off. It cannot write to a new file. */
+static int replace(int directory, const char *name)
+{
+    struct output_access access;
+    const int old = openat(directory, name, O_WRONLY | O_NOFOLLOW);
+    if (old < 0)
+        return -1;
+    const err_t err = output_access_read(shoal_fd_handle(old), DEADLINE_NEVER, &access);
+    close(old);
+    if (err || unlinkat(directory, name, 0) != 0)
+        return -1;
+    const int fd = openat(directory, name, WRITING, access.mode);
+    if (fd >= 0)
+        (void)output_access_give(shoal_fd_handle(fd), DEADLINE_NEVER, &access); /* some servers refuse any change */
+    return fd;
+}
+
 static int open_in(int directory, const char *name, bool follows_an_attempt)
 {
     struct stat status;
-    mode_t mode = 0666;
     if (fstat(directory, &status) != 0 || !file_device_is_net(status.st_dev))
         return -1;
     const bool exists = fstatat(directory, name, &status, AT_SYMLINK_NOFOLLOW) == 0;
@@ -22,12 +40,9 @@ static int open_in(int directory, const char *name, bool follows_an_attempt)
         return -1;
     if (file_flags(shoal_fd_handle(directory), DEADLINE_NEVER, OPEN_TASK_OUTPUT, OPEN_TASK_OUTPUT, NULL))
         return -1;
-    if (exists && follows_an_attempt) {
-        if (faccessat(directory, name, W_OK, 0) != 0 || unlinkat(directory, name, 0) != 0)
-            return -1;
-        mode = status.st_mode & 0777;
-    }
-    return openat(directory, name, O_WRONLY | O_CREAT | O_TRUNC | O_APPEND | O_NOFOLLOW, mode);
+    if (exists && follows_an_attempt)
+        return replace(directory, name);
+    return openat(directory, name, WRITING, 0666);
 }
 
 int own_output_open(const char *path, bool follows_an_attempt)

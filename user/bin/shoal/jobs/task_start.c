@@ -174,6 +174,16 @@ static bool open_as(int target, const char *path, int flags)
     return move_to(target, open(path, flags, 0666));
 }
 
+/* The standard output is open already. Two paths can lead to one file. */
+static bool is_output(const char *path, const char *output_path)
+{
+    struct stat named, output;
+    if (strcmp(path, output_path) == 0)
+        return true;
+    return stat(path, &named) == 0 && fstat(STDOUT_FILENO, &output) == 0 && S_ISREG(named.st_mode) &&
+           named.st_dev == output.st_dev && named.st_ino == output.st_ino;
+}
+
 /* Without a file of its own, the standard error goes with the output. Writes append, so tasks can share a file. */
 static bool open_streams(const struct start *s, const struct pattern_values *values)
 {
@@ -184,7 +194,7 @@ static bool open_streams(const struct start *s, const struct pattern_values *val
         if (s->streams[fd] && !pattern_expand(s->streams[fd], values, paths[fd], sizeof paths[fd]))
             return fail("%s: %s", s->streams[fd], strerror(errno)), false;
         const bool joins = fd == STDERR_FILENO && s->streams[STDOUT_FILENO] &&
-                           (s->streams[fd] ? strcmp(paths[fd], paths[STDOUT_FILENO]) == 0 : !s->is_step);
+                           (s->streams[fd] ? is_output(paths[fd], paths[STDOUT_FILENO]) : !s->is_step);
         const int open_flags = fd == STDIN_FILENO ? O_RDONLY : writing;
         bool cannot_open;
         if (joins)
