@@ -20,6 +20,7 @@ struct task {
     const struct event *awaited;
     uint32_t index;    /* among the sleepers */
     struct task *next; /* in its event's bucket */
+    uint64_t answered_at;
 };
 
 /* The first of the earliest sleepers runs next. `winners` is a tournament among them: a binary tree with its root at 1
@@ -44,6 +45,11 @@ static uint64_t clock_lag(const struct fs *fs)
 uint64_t true_now(void)
 {
     return now;
+}
+
+uint64_t *task_answered_at(void)
+{
+    return &current->answered_at;
 }
 
 uint64_t host_now(void)

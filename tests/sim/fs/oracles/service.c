@@ -4,10 +4,15 @@
  * mounted or doubts a register, since it may have forgotten its votes. Below LEVEL_PROXY_MARKS it must reach Raft.
  * A node is *in trouble* while it is off, paused, cut off from Raft or without a lease, or while more than one node
  * with a store does not serve it. So are all nodes while their connections break at random. A node is *slowed* while
- * it is in trouble, or needs a slow or lossy link for a majority. Its calls may then take long, but must not fail. */
+ * it is in trouble, or needs a slow or lossy link for a majority. Its calls may then take long, but must not fail.
+ * Only a writer that needs a lossy link is also in trouble when it fails its probes, since it has then reached no
+ * majority for SILENCE. A roster of fewer than three nodes can spare none. */
+#include "../../wrap.h"
 #include "files/accounts/usage.h"
 #include "oracles.h"
 #include "quorum/lease.h"
+#include "quorum/probes.h"
+#include "quorum/read_leases.h"
 #include "store/store.h"
 
 #define LONGEST_WAIT    (15 * SECOND) /* "several seconds" */
@@ -20,7 +25,13 @@ struct service {
     uint64_t hopeful_at; /* when its calls may last have got further, or could not fail */
     uint64_t lease;      /* its fence at the last look */
     uint32_t missing;    /* the nodes that did not serve it then */
+    uint32_t epoch;      /* of its roster then. In a new one, other replicas may answer */
+    bool needs_lossy_link;
 };
+
+PROBE(probes_await);
+PROBE(register_read);
+PROBE(leases_take);
 
 static struct service services[CLUSTER_NODES_MAX + 1];
 static uint64_t impaired_at; /* when any node was last lost, or had a bad link */
@@ -62,21 +73,25 @@ static void add_silent_members(const struct members *members, struct node_set *m
 }
 
 /* `voters` are the machines with a store that votes. `absent` counts the other machines with a store. */
-static void watch_node(uint32_t node, const struct node_set *voters, uint32_t absent)
+static void watch_node(uint32_t node, const struct node_set *voters, uint32_t absent, uint32_t spare)
 {
     const struct node *n = &world.nodes[node];
     struct service *s = &services[node];
-    const uint32_t spare = world.count >= 3 ? 1 : 0;
     const uint64_t lease = n->fs ? n->fs->lease->grant.fence : 0;
-    uint32_t missing = absent, slow = 0;
+    uint32_t missing = absent, slow = 0, lossy = 0;
     EACH_NODE_OF (other, &n->bad_links) {
         if (!node_set_has(voters, other))
             continue;
-        if (link_between(node, other).is_cut || link_between(other, node).is_cut)
+        const struct sim_link out = link_between(node, other), in = link_between(other, node);
+        if (out.is_cut || in.is_cut) {
             missing++;
-        else
-            slow++;
+            continue;
+        }
+        slow++;
+        if (out.loss_percent || in.loss_percent)
+            lossy++;
     }
+    s->needs_lossy_link = missing + lossy > spare;
     const bool is_member = is_running(node) && !n->isolated && !n->lacks_raft && lease == s->lease && is_granted(lease);
     if (!is_member || missing > spare || world.loss_percent || world.delay_of || world.lost_object ||
         world.may_lose_data)
@@ -85,9 +100,11 @@ static void watch_node(uint32_t node, const struct node_set *voters, uint32_t ab
         s->slowed_at = true_now();
     if (!is_member || missing || slow)
         impaired_at = true_now();
-    if (!is_running(node) || missing < s->missing || (is_member && missing <= spare) ||
+    const uint32_t epoch = n->fs && n->fs->roster ? n->fs->roster->epoch : 0;
+    if (!is_running(node) || epoch != s->epoch || missing < s->missing || (is_member && missing <= spare) ||
         (s->missing <= spare && missing > spare) || world.loss_percent)
         s->hopeful_at = true_now();
+    s->epoch = epoch;
     s->lease = lease;
     s->missing = missing;
 }
@@ -97,15 +114,18 @@ static void watch_nodes(void)
 {
     struct node_set hosts = {0}, silent = {0}, voters = {0};
     const struct roster *roster = NULL;
-    uint32_t absent = 0;
+    uint32_t absent = 0, fewest_stores = world.count;
     for (uint32_t node = 1; node <= world.count; node++)
         if (on(node) && on(node)->roster && (!roster || on(node)->roster->epoch > roster->epoch))
             roster = on(node)->roster;
     if (roster) {
         hosts = roster_hosts(roster);
         add_silent_members(&roster->current, &silent);
-        if (roster_changing(roster))
+        fewest_stores = smaller(fewest_stores, roster->current.count);
+        if (roster_changing(roster)) {
             add_silent_members(&roster->target, &silent);
+            fewest_stores = smaller(fewest_stores, roster->target.count);
+        }
     }
     for (uint32_t node = 1; node <= world.count; node++) {
         if (roster && !node_set_has(&hosts, number_of(node)))
@@ -116,7 +136,30 @@ static void watch_nodes(void)
             absent++;
     }
     for (uint32_t node = 1; node <= world.count; node++)
-        watch_node(node, &voters, absent);
+        watch_node(node, &voters, absent, fewest_stores >= 3 ? 1 : 0);
+}
+
+enum verdict probe_probes_await(struct fs *fs, struct call *call, uint64_t id)
+{
+    const enum verdict verdict = real_probes_await(fs, call, id);
+    struct service *s = &services[machine_of(call->node)];
+    if (verdict == SERVER_LOST && s->needs_lossy_link)
+        s->troubled_at = true_now();
+    return verdict;
+}
+
+/* A majority has answered the call, even if the next register that it needs has none. */
+err_t probe_register_read(struct fs *fs, uint64_t id, struct value **value)
+{
+    TRY(real_register_read(fs, id, value));
+    *task_answered_at() = true_now();
+    return E_OK;
+}
+
+void probe_leases_take(const struct fanout *f, uint32_t replicas, struct lease_moment asked, struct value *value)
+{
+    *task_answered_at() = true_now();
+    real_leases_take(f, replicas, asked, value);
 }
 
 static bool has_late_commit(const struct fs *fs, uint64_t calm_time)
@@ -144,7 +187,8 @@ void service_note_call(struct observed_call call, uint64_t since_at, err_t err)
         watch_nodes();
     if (err == E_IO) {
         expect_that(s->troubled_at >= since_at, "a call fails only if its node cannot reach a majority", call);
-        expect_that(now <= larger(begun_at, s->hopeful_at) + LONGEST_FAILURE, "a call gives EIO after 20 to 30 seconds",
+        const uint64_t hopeful_at = larger(s->hopeful_at, *task_answered_at());
+        expect_that(now <= larger(begun_at, hopeful_at) + LONGEST_FAILURE, "a call gives EIO after 20 to 30 seconds",
                     call);
     }
     if (!err && s->slowed_at < call.begun_at)

@@ -83,6 +83,14 @@ uint64_t rpc_quorum_peak(struct fs *fs, uint64_t id)
     return of_quorum(fs, id, peak_of);
 }
 
+uint64_t rpc_longest_peak(struct fs *fs, const struct node_set *nodes)
+{
+    uint64_t longest = 0;
+    EACH_NODE_OF (node, nodes)
+        longest = larger(longest, fs_peer(fs, node)->peak);
+    return longest;
+}
+
 bool rpc_is_slow(struct fs *fs, uint32_t node, uint64_t id)
 {
     if (peak_of(fs, node) <= HEDGE_DELAY || !fs->roster)
@@ -253,6 +261,8 @@ static void exchange_rosters(struct fs *fs, const struct envelope *reply)
 static void receive_reply(struct fs *fs, struct envelope *reply)
 {
     err_t err = reply->header.version == PROTOCOL_VERSION ? reply->header.err : E_NOT_SUPPORTED;
+    if (rpc_is_silent(fs, reply->node))
+        fs_peer(fs, reply->node)->returned_at = host_now();
     note_reply(fs_peer(fs, reply->node), reply->header.call);
     if (err == E_STALE_FENCE)
         exchange_rosters(fs, reply);

@@ -45,6 +45,7 @@ struct peer {
     uint64_t peak, measured_at;
     uint64_t timed_call, timed_at;
     uint64_t silent_since, pinged_at;          /* the first is 0 after a reply */
+    uint64_t returned_at;                      /* when a reply last ended a long silence */
     uint64_t suspected_since, suspected_until; /* see quorum/probes.h */
     bool has_failed_probe;                     /* so it is of a later release than 0.7 */
     bool has_returned;                         /* from a silence, during this suspicion */
@@ -78,8 +79,9 @@ void rpc_set_suspect(struct fs *fs, uint64_t store, bool is_suspect);
 
 /* How long a request that waits for nobody else may take, before it is worth going on without that node. */
 uint64_t rpc_patience(struct fs *fs, uint32_t node);
-uint64_t rpc_quorum_patience(struct fs *fs, uint64_t id);    /* with all replicas of the object but the slowest */
-uint64_t rpc_quorum_peak(struct fs *fs, uint64_t id);        /* the same for the peak */
+uint64_t rpc_quorum_patience(struct fs *fs, uint64_t id); /* with all replicas of the object but the slowest */
+uint64_t rpc_quorum_peak(struct fs *fs, uint64_t id);     /* the same for the peak */
+uint64_t rpc_longest_peak(struct fs *fs, const struct node_set *nodes);
 bool rpc_is_slow(struct fs *fs, uint32_t node, uint64_t id); /* against that quorum */
 /* Whether the node is a suspect, or slow. Work that another can do then passes it over. */
 bool rpc_lags(struct fs *fs, uint32_t node, uint64_t id);

@@ -125,7 +125,7 @@ void broadcast_around(struct broadcast *b)
         calls[count] = (struct call){.node = forwarder};
         start_relayed(b, RPC_FORWARD, &silent, &calls[count++], &answered);
     }
-    const uint64_t deadline = host_now() + FORWARD_PATIENCE;
+    const uint64_t deadline = host_now() + FORWARD_PATIENCE + rpc_longest_peak(b->fs, &forwarders);
     for (uint32_t i = 0; i < count; i++)
         (void)end_relayed(b, &calls[i], node_set_is_empty(&b->unanswered) ? 0 : deadline);
 }

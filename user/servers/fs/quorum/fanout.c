@@ -70,9 +70,13 @@ uint32_t fanout_pending(const struct fanout *f)
 uint32_t fanout_expected(const struct fanout *f)
 {
     uint32_t replicas = 0;
-    for (uint32_t i = 0; i < f->placement.count; i++)
-        if (f->calls[i].pending && !suspect(f, i) && !rpc_is_slow(f->fs, f->calls[i].node, f->header.object))
+    for (uint32_t i = 0; i < f->placement.count; i++) {
+        const uint32_t node = f->calls[i].node;
+        if (!f->calls[i].pending || suspect(f, i) || rpc_is_silent(f->fs, node))
+            continue;
+        if (!rpc_is_slow(f->fs, node, f->header.object))
             replicas |= 1u << i;
+    }
     return replicas;
 }
 

@@ -212,8 +212,10 @@ static err_t finish_accept(struct proposal *p)
     count_votes(&p->requests);
     if (!err)
         err = remember(p->fs, p->id, p->ballot, encoded, &p->chosen);
-    if (!err)
+    if (!err) {
         p->chosen->promised = paxos_next(p->ballot).round % OVERTAKE_ROUNDS != 0;
+        p->fs->registers->chosen_at = host_now();
+    }
     end_phase(p);
     return err;
 }
@@ -322,15 +324,25 @@ static err_t check_lease(const struct proposal *p, bool always, uint64_t deadlin
     return E_OK;
 }
 
+/* Blocks. False if the deadline has passed behind a proposal that lacks a quorum, and none has succeeded lately. */
+static bool await_unclaimed(struct fs *fs, const struct proposal *batch, size_t count, uint64_t deadline)
+{
+    for (size_t i = 0; i < count;) {
+        const uint64_t id = batch[i++].id;
+        if (!register_is_claimed(fs, id))
+            continue;
+        if (host_now() >= larger(deadline, fs->registers->chosen_at + PATIENCE) && register_lacks_quorum(fs, id))
+            return false;
+        host_wait(&fs->registers->unclaimed, larger(deadline, host_now() + SECOND));
+        i = 0;
+    }
+    return true;
+}
+
 /* All or none, so that two batches cannot wait for each other. Blocks. */
 static void claim_all(struct fs *fs, struct proposal *batch, size_t count)
 {
-    for (size_t i = 0; i < count;) {
-        if (!register_is_claimed(fs, batch[i++].id))
-            continue;
-        host_wait(&fs->registers->unclaimed, DEADLINE_NEVER);
-        i = 0;
-    }
+    (void)await_unclaimed(fs, batch, count, DEADLINE_NEVER);
     for (struct proposal *p = batch; p < batch + count; p++) {
         struct claim **link = find_claim(fs, p->id);
         ASSERT(!*link);
@@ -444,6 +456,12 @@ static void propose(struct fs *fs, struct proposal *batch, size_t count, uint64_
     for (p = batch; p < end; p++) /* before the claim, since the node may wait long for its lease */
         if (!p->err)
             p->err = check_lease(p, changes_foreign_value(p), retry.deadline);
+    if (!await_unclaimed(fs, batch, count, retry.deadline)) {
+        for (p = batch; p < end; p++)
+            if (!p->err)
+                p->err = E_IO;
+        return;
+    }
     claim_all(fs, batch, count);
     for (p = batch; p < end; p++)
         if (!p->err)

@@ -100,6 +100,7 @@ struct registers {
     struct value_table kept, leased;
     struct claim *claims;
     struct event unclaimed;
+    uint64_t chosen_at; /* when a proposal of this server last succeeded */
 };
 
 struct value *value_of_bytes(struct slice bytes); /* of no register, with a copy as its payload */

@@ -38,7 +38,7 @@ static void forward_task(struct fs *fs, void *argument)
 {
     struct envelope *request = argument;
     struct broadcast b = broadcast_begin(fs, header_of(request), items_of(request), question_of(request).nodes);
-    broadcast_directly(&b, RELAY_PATIENCE);
+    broadcast_directly(&b, RELAY_PATIENCE + rpc_longest_peak(fs, &b.unanswered));
     answer(&b, request, b.items);
     broadcast_end(&b);
     fs->relay->forwards--;
