@@ -71,6 +71,10 @@ class NfsServer(abc.ABC):
     def has_unread_calls(self):
         return any(int(line.split()[0]) for line in self.shell("ss -Htn state established sport = 2049").splitlines())
 
+    def may_hold(self, inode):
+        """Whether a lock on a file that has no name in the exports can be the server's."""
+        return True
+
     def locks(self):
         """The record locks that the server's kernel has on the exported files, in the order of their paths."""
         exports = " ".join(f"{name}/" for name in EXPORT_NAMES)
@@ -80,8 +84,9 @@ class NfsServer(abc.ABC):
             *_, kind, _, mode, _, file, first, last = line.split()
             major, minor, inode = file.split(":")
             if kind == self.LOCK_KIND and os.makedev(int(major, 16), int(minor, 16)) in devices:
-                path = self.shell(f"cd {self.folder}; find {exports} -inum {inode} | head -n 1").strip() or inode
-                found.append(Lock(path, mode == "WRITE", int(first), None if last == "EOF" else int(last)))
+                path = self.shell(f"cd {self.folder}; find {exports} -inum {inode} | head -n 1").strip()
+                if path or self.may_hold(inode):
+                    found.append(Lock(path or inode, mode == "WRITE", int(first), None if last == "EOF" else int(last)))
         return sorted(found, key=lambda lock: lock[:3])
 
     def close(self):

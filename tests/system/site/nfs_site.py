@@ -60,6 +60,10 @@ class GaneshaServer(NfsServer):
     def plug_into(self, cluster):
         self.plug_namespace_into(cluster, self.inside)
 
+    def may_hold(self, inode):
+        """The host's other programs lock files on the same device."""
+        return bool(self.shell(f"find -L /proc/$(cat {self.folder}/pid)/fd -maxdepth 1 -inum {inode} 2>/dev/null; true"))
+
     def answers(self, program):
         return not subprocess.run([*self.inside, "rpcinfo", "-T", "tcp", "127.0.0.1", program], capture_output=True).returncode
 
