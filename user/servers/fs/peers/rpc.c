@@ -261,8 +261,6 @@ static void exchange_rosters(struct fs *fs, const struct envelope *reply)
 static void receive_reply(struct fs *fs, struct envelope *reply)
 {
     err_t err = reply->header.version == PROTOCOL_VERSION ? reply->header.err : E_NOT_SUPPORTED;
-    if (rpc_is_silent(fs, reply->node))
-        fs_peer(fs, reply->node)->returned_at = host_now();
     note_reply(fs_peer(fs, reply->node), reply->header.call);
     if (err == E_STALE_FENCE)
         exchange_rosters(fs, reply);
