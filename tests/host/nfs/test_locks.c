@@ -179,6 +179,17 @@ static void test_the_holder_of_a_lost_lock_cannot_write(void)
     }
 }
 
+static void test_a_restart_that_only_a_call_on_files_has_met_loses_the_lock(void)
+{
+    CHECK_EQUAL(lock(first, FILE_LOCK_EXCLUSIVE), E_OK);
+    stub_restart();
+    set_whole(FOREIGN, FILE_LOCK_EXCLUSIVE);
+    CHECK_EQUAL(try_remove("missing"), E_NO_ENTRY);
+    CHECK_EQUAL(opened_write(first, 0, "o", 1, &(uint32_t){0}), E_IO);
+    CHECK_EQUAL(lock(first, FILE_UNLOCKED), E_OK);
+    set_whole(FOREIGN, FILE_UNLOCKED);
+}
+
 static void test_writes_under_a_lost_lock_are_not_sent(void)
 {
     CHECK_EQUAL(lock(first, FILE_LOCK_EXCLUSIVE), E_OK);
@@ -318,6 +329,7 @@ int main(void)
     RUN(test_a_lock_is_reclaimed_after_a_restart);
     RUN(test_a_new_connection_alone_loses_no_lock);
     RUN(test_the_holder_of_a_lost_lock_cannot_write);
+    RUN(test_a_restart_that_only_a_call_on_files_has_met_loses_the_lock);
     RUN(test_writes_under_a_lost_lock_are_not_sent);
     RUN(test_a_release_in_the_grace_period_follows_later);
     RUN(test_a_grant_whose_reply_was_lost_is_released);

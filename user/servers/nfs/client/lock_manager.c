@@ -2,7 +2,7 @@
  *
  * 1. The server never calls this client, so NAT does no harm. Nor does this client send SM_NOTIFY or FREE_ALL, which
  *    would release the locks of all nodes behind one address.
- * 2. A term is one connection, since a new one may mean that the server has restarted.
+ * 2. A term ends with the connection to the lock manager or to the NFS server, since either may show a restart first.
  * 3. Linux's server does not say who holds a lock, and some of its versions do not show shared locks to TEST. A lock is
  *    therefore confirmed by what a second owner, the *probe*, is refused.
  * 4. The lock manager counts as unreachable only if the NFS server has answered before and after the attempt. While
@@ -33,7 +33,9 @@ static uint32_t probe_id(void)
 
 static uint64_t term(void)
 {
-    return manager.is_connected && !manager.is_broken && manager.is_answered ? manager.connections : 0;
+    if (!manager.is_connected || manager.is_broken || !manager.is_answered)
+        return 0;
+    return manager.connections + the_mount.link.breaks;
 }
 
 static err_t ping(struct link *link)

@@ -117,8 +117,10 @@ static void take_reply(struct link *link, char *reply, uint32_t bytes)
 
 static void break_connection(struct link *link)
 {
-    if (link->is_connected && !link->is_broken)
+    if (link->is_connected && !link->is_broken) {
         (void)shutdown(link->socket, SHUT_RDWR);
+        link->breaks++;
+    }
     link->is_broken = link->is_connected;
     pthread_cond_signal(&link->has_work);
 }

@@ -30,7 +30,7 @@ struct link {
     int socket;
     uint16_t source_port;
     uint32_t threads;
-    uint64_t connections, connect_at_ns, heard_ns;
+    uint64_t connections, breaks, connect_at_ns, heard_ns;
     bool is_connected, is_broken, is_receiving, is_answered, has_problem;
 };
 
