@@ -285,6 +285,22 @@ static void cause_amnesia(void)
 }
 
 /* One disk is lost at most: a second loss before the repair is beyond three replicas. */
+/* A disk with a dead superblock cannot be formatted again, so its operator replaces it. Returns whether there was one.
+ */
+static bool revive_superblocks(void)
+{
+    bool has_revived = false;
+    for (uint32_t node = 1; node <= world.count; node++) {
+        EACH (struct bad_block, bad, world.nodes[node].disk.bad_blocks) {
+            if (bad->kind != SECTOR_DEAD || bad->offset >= (uint64_t)SUPERBLOCKS * BLOCK_BYTES)
+                continue;
+            bad->kind = SECTOR_GOOD;
+            has_revived = true;
+        }
+    }
+    return has_revived;
+}
+
 static void inject_lasting_fault(uint32_t node)
 {
     static bool disk_lost;
@@ -448,6 +464,8 @@ void scenario_faults(void)
     if (ordeal == NEARLY_FULL)
         OK(path_remove(on(1), "filler", false));
     await_health(on(1));
+    if (status_of(on(1), &sum).replicas < 3 && revive_superblocks())
+        await_health(on(1));
     EXPECT(status_of(on(1), &sum).replicas == 3);
     OK(sweep_everywhere(on(1), FS_SCRUB));
     await_health(on(1));
