@@ -97,6 +97,8 @@ void moves_settle(const struct sched *s, struct sched_task *task, bool has_moved
 static bool was_cut_off(const struct sched_task *task)
 {
     const uint32_t cause = task->row.cause;
+    if (sched_has_members(&task->job->spec))
+        return false;
     return task->job->spec.checkpoint_ms && (cause == EXIT_NODE_LOST || cause == TASK_NOT_SAVED ||
                                              cause == TASK_NOT_RESTORED || ran_out_of_node_memory(&task->row));
 }
@@ -154,7 +156,7 @@ bool moves_continue(struct sched *s, struct sched_task *task, uint64_t *delay_ms
         settle_preemption(s, task);
     const bool was_interrupted =
         row->cause == EXIT_NODE_LOST || row->cause == TASK_NOT_SAVED || row->stop == TASK_STOP_PREEMPT;
-    const bool has_journal = task_spec(task)->checkpoint_ms;
+    const bool has_journal = task_spec(task)->checkpoint_ms && !sched_has_members(&task->job->spec);
     const bool resumes = move->exact || was_resuming || (has_journal && was_interrupted);
     const bool continues = moves_is_wanted(task) && row->cause != TASK_UNRESTORABLE && (resumes || was_asked);
     const bool has_failed = was_resuming && !was_asked && !was_interrupted;
@@ -252,6 +254,10 @@ err_t sched_move_step(struct sched *s, uint32_t node, uint64_t fence, uint64_t j
         return E_CONFLICT;
     ASSERT(task_is_allocated(task) && task->row.node == node);
     struct move_row *move = &task->move->row;
+    if (sched_has_members(&task->job->spec) && (event == MOVE_SAVED || event == MOVE_LEFT)) {
+        base_format(move->reason, sizeof move->reason, "a member cannot be saved without the others");
+        return E_CONFLICT;
+    }
     overdue_note(s, task, event);
     if ((event == MOVE_SAVED || event == MOVE_SKIPPED) && task->move->target == node) /* a direct move is complete */
         task->move->target = 0;

@@ -689,13 +689,32 @@ static bool excludes(struct sched_draft *d, const char *key, const char *const *
 
 static bool check_shape(struct sched_draft *d)
 {
-    static const char *const with_nodes[] = {"count",  "each",       "indices",     "per-node",  "mpi", "movable",
-                                             "health", "checkpoint", "max-running", "max-fails", NULL};
+    static const char *const with_nodes[] = {"count",  "each",        "indices",   "per-node", "mpi",
+                                             "health", "max-running", "max-fails", NULL};
     static const char *const with_indices[] = {"count", "each", "mpi", NULL};
     if (d->spec.append && !sched_item_next(&d->spec, SCHED_STDOUT, NULL) &&
         !sched_item_next(&d->spec, SCHED_STDERR, NULL))
         return sched_draft_fail(d, "append needs output or error");
     return excludes(d, "nodes", with_nodes) && excludes(d, "indices", with_indices);
+}
+
+static bool check_members(struct sched_draft *d)
+{
+    const struct sched_spec *spec = &d->spec;
+    if (spec->mpi && spec->movable && !spec->allocation)
+        return sched_draft_fail(d,
+                                "a job with mpi cannot be movable; use nodes and start the ranks with srun or mpirun");
+    if (!sched_has_members(spec))
+        return true;
+    if (sched_item_next(spec, SCHED_CALLER, NULL))
+        return sched_draft_fail(d, "an interactive allocation cannot be movable, because its caller cannot be saved");
+    if (spec->restart == JOB_RESTART_ALWAYS)
+        return sched_draft_fail(d, "a service with nodes cannot be movable");
+    if (spec->max_nodes)
+        return sched_draft_fail(d, "a movable job needs a fixed number of nodes, not a range");
+    if (spec->count > SCHED_MEMBERS_MAX)
+        return sched_draft_fail(d, "a movable job can have at most %u nodes", SCHED_MEMBERS_MAX);
+    return true;
 }
 
 static bool check_waiting(struct sched_draft *d)
@@ -727,7 +746,7 @@ bool sched_draft_check(struct sched_draft *d)
 {
     const struct sched_spec *spec = &d->spec;
     bool service = spec->restart == JOB_RESTART_ALWAYS, health = sched_spec_health(spec);
-    if (!check_shape(d) || !check_waiting(d) || !check_container(d))
+    if (!check_shape(d) || !check_members(d) || !check_waiting(d) || !check_container(d))
         return false;
     if (spec->retries != SCHED_RETRIES_UNSET && spec->restart == JOB_RESTART_NEVER)
         return sched_draft_fail(d, "retries needs restart on-failure or always");
@@ -749,8 +768,6 @@ bool sched_draft_check(struct sched_draft *d)
         return sched_draft_fail(d, "undo needs checkpoint");
     if (spec->overlap == SCHED_OVERLAP_YES && spec->movable)
         return sched_draft_fail(d, "the tasks of a movable service cannot overlap");
-    if (spec->mpi && spec->movable)
-        return sched_draft_fail(d, "an MPI job cannot be movable, because its ranks have connections to each other");
     if (sched_draft_has(d, "count") && sched_draft_has(d, "each"))
         return sched_draft_fail(d, "each sets the number of tasks; leave out the count");
     return true;

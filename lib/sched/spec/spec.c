@@ -238,6 +238,8 @@ uint32_t sched_spec_level(const struct sched_spec *spec)
     uint32_t level = has_new_syntax ? LEVEL_RANK_SETTINGS : SCHED_LEVEL_FIRST;
     if (spec->allocation && (spec->count > NODES_MAX || spec->max_nodes > NODES_MAX))
         level = LEVEL_MANY_NODES;
+    if (sched_has_members(spec))
+        level = LEVEL_MEMBERS;
 #define RAISE_LEVEL(key, member, own)                                                                                  \
     if (spec->member && level < (own))                                                                                 \
         level = (own);

@@ -82,8 +82,33 @@ static void test_an_mpi_job_with_agents_can_fill_the_cluster(void)
     CHECK_EQUAL(job(full).state, JOB_SUCCEEDED);
 }
 
+static const char *refusal_of(const char *nodes, const char *key, const char *value)
+{
+    static struct sched_draft draft;
+    sched_draft_init(&draft);
+    CHECK(sched_draft_option(&draft, "checkpoint", "1m") && sched_draft_option(&draft, key, value));
+    CHECK(!nodes || sched_draft_option(&draft, "nodes", nodes));
+    return sched_draft_check(&draft) ? "" : draft.error;
+}
+
+static void test_a_movable_allocation_has_members(void)
+{
+    world_with_history();
+    s->level = LEVEL_MEMBERS - 1;
+    CHECK(!submit("nodes=2;checkpoint=1m") && strstr(world.refusal, "newer format level"));
+    s->level = LEVEL_MEMBERS;
+    CHECK(sched_has_members(&sched_find(s, submit("nodes=2;checkpoint=1m"))->spec));
+    CHECK(!sched_has_members(spec_of("nodes=2")) && !sched_has_members(spec_of("count=2;movable=yes")));
+    CHECK(!refusal_of("64", "cpu", "1")[0]);
+    CHECK(strstr(refusal_of("65", "cpu", "1"), "at most 64 nodes"));
+    CHECK(strstr(refusal_of("2-3", "cpu", "1"), "not a range"));
+    CHECK(strstr(refusal_of("2", "restart", "always"), "a service"));
+    CHECK(strstr(refusal_of(NULL, "mpi", "yes"), "use nodes"));
+}
+
 int main(void)
 {
+    test_a_movable_allocation_has_members();
     test_an_mpi_job_with_agents_can_fill_the_cluster();
     test_an_exclusive_task_has_its_node_to_itself();
     test_an_allocation_gets_all_its_nodes_at_once();

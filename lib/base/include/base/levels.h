@@ -84,4 +84,5 @@
 #define LEVEL_SAVED_NFS     9u /* a checkpoint holds open files on NFS, and every node records the first change there */
 #define LEVEL_CLUSTER_LOCKS 9u /* the cluster decides between the locks of an NFS mount */
 #define LEVEL_PLACEMENTS    9u /* an inode tells where a joint commit has put each append */
+#define LEVEL_MEMBERS       9u /* the tasks of a job on several nodes are saved together */
 #define LEVEL_PROXY_MARKS   9u /* a file server can raise the mark of another node's store */

@@ -15,6 +15,7 @@
 #define SCHED_LINE_MAX       4096u /* bytes of a line of --each */
 #define SCHED_GRACE_MS       5000u
 #define SCHED_HEALTH_WAIT_MS 60000u
+#define SCHED_MEMBERS_MAX    64u /* of a job that a user submits; see sched_has_members() */
 
 #define SCHED_LEVEL_UNKNOWN UINT32_MAX /* the format level of an item that this release does not know */
 
@@ -187,6 +188,12 @@ struct sched_spec {
     const char *prefix, *items;
     const struct sched_item_index *index; /* may be NULL */
 };
+
+/* Whether its tasks are *members*: each holds one of its nodes, and all are saved together and go back together. */
+static inline bool sched_has_members(const struct sched_spec *spec)
+{
+    return spec->allocation && spec->movable;
+}
 
 /* 0: it has none. */
 static inline uint32_t sched_deadline_s(const struct sched_spec *spec)

@@ -86,8 +86,6 @@ static void add_shape(struct sched_draft *draft, const struct slurm_shape *shape
 {
     if (shape->nodes > 1 && sched_draft_has(draft, "indices"))
         slurm_die("--array with several nodes for each element is not supported");
-    if (shape->nodes > 1 && draft->spec.movable)
-        slurm_die("a job on several nodes cannot have --movable or --checkpoint");
     if (shape->max_nodes)
         draft_set(draft, "nodes", "%u-%u", shape->nodes, shape->max_nodes);
     else if (shape->nodes > 1 || is_interactive)
