@@ -3,6 +3,7 @@
 
 #include <fcntl.h>
 #include <os/setting.h>
+#include <shoal/net_mounts.h>
 #include <stdarg.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -190,6 +191,17 @@ void write_file(const char *path, const void *bytes, size_t count)
 {
     FILE *file = fopen(path, "w");
     CHECK(file && fwrite(bytes, 1, count, file) == count && fclose(file) == 0);
+}
+
+/* No mount has a site path. */
+bool shoal_net_is_site_path(const char *absolute)
+{
+    return false;
+}
+
+const char *shoal_net_path_of(const char *text, char *buffer, size_t capacity)
+{
+    return text;
 }
 
 /* ---- the process ---- */

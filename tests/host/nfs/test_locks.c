@@ -277,8 +277,10 @@ static void wait_in_thread(void *file)
 {
     client_enter();
     const err_t err = locks_set(file, range(FILE_LOCK_SHARED, 0, 0), true);
-    granted_waits += err == E_OK;
-    refused_waits += err == E_FULL;
+    if (err == E_OK)
+        granted_waits++;
+    if (err == E_FULL)
+        refused_waits++;
     client_leave();
 }
 

@@ -126,7 +126,8 @@ bool host_ask_to_release(uint32_t prefix, uint32_t owner, uint32_t user, const v
 bool os_share_grants(uint32_t user, struct share_use use, uint64_t wanted, const char *resource)
 {
     const bool is_granted = share_grants(user, use, wanted);
-    peers.granted_shares += is_granted;
+    if (is_granted)
+        peers.granted_shares++;
     return is_granted;
 }
 
