@@ -1,4 +1,4 @@
-service recovery 0x3a00 level 3 "What the mover needs of /data to save open files and to undo a task's changes. It names objects by inode and link id; rows are in abi/recovery.h. `authority` is a System handle with RIGHT_MANAGE. `task` and `journal` are those of a struct task_mark"
+service recovery 0x3a00 level 3 "What the mover needs of /data to save open files and to undo a task's changes. It names objects by inode and link id; rows are in abi/recovery.h. `authority` is a System handle with RIGHT_MANAGE. `task` and `journal` are those of a struct task_mark, but a member with JOURNAL_OF_JOB gives the task of member 0"
 
 op volume 1 "The random number that tells this file system from any other, such as one restored from its backup"
   in  handle authority
@@ -117,4 +117,8 @@ op skip_holes 16 "On an open file: the first offset from this one on that may ha
   in  u64 offset
   in  handle authority
   out u64 data_offset
+  fail E_NO_RIGHT, E_IO
+
+op settle 17 "Wait for the calls on this node whose callers have ended, and commit all buffered writes. Afterwards no program that had ended before can change /data"
+  in  handle authority
   fail E_NO_RIGHT, E_IO

@@ -5,7 +5,9 @@
  *   - A name is known by its link id, which no other name ever gets, and a rename gives it a new one.
  *   - A file's contents and attributes are known by the token in its inode. A change by any other writer removes it.
  *   - What the task removes moves to the directory NUMBER.removed, unless the task has made it under this journal.
- *   - A journal that does not begin with CHANGE_BEGUN was abandoned. No checkpoint before its end can be restored. */
+ *   - A journal that does not begin with CHANGE_BEGUN was abandoned. No checkpoint before its end can be restored.
+ *   - The members of a job write one journal, as one task. The first record of a byte or a name has its original,
+ *     whichever node wrote that record. */
 #pragma once
 
 #include <abi/journal.h>
@@ -16,6 +18,21 @@
 #define CHANGE_LINK_HIDDEN (1ull << 63) /* in a link id: the name is not listed, and not counted */
 #define CHANGES_VERSION    2u
 #define CHANGE_BYTES_MAX   (65536u + 1024u) /* of a record's body */
+
+/* In task_mark.journal: the task is a member of a job, and the journal is in the directory of member 0. */
+#define JOURNAL_OF_JOB (1ull << 63)
+#define TASK_RANK_BITS 20u /* the lowest of task_mark.task */
+
+/* Without the flag, as the journal's file has it. */
+static inline uint64_t journal_number(uint64_t marked)
+{
+    return marked & ~JOURNAL_OF_JOB;
+}
+
+static inline uint64_t task_first_member(uint64_t task)
+{
+    return task >> TASK_RANK_BITS << TASK_RANK_BITS;
+}
 
 enum change_kind {
     CHANGE_BEGUN = 1, /* struct change_begun */

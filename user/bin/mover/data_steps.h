@@ -1,4 +1,13 @@
-/* What the rest of the mover calls in data/, which has all of its work on /data but the checkpoint's own files. */
+/* What the rest of the mover calls in data/, which has all of its work on /data but the checkpoint's own files.
+ *
+ * The members of a job with checkpoints share member 0's journals. All call the same functions, and those that create
+ * or undo a journal do nothing in the others. These rules make the undo exact:
+ *
+ * 1. Members that run have the same journal. All are frozen and have committed before any gets the next one.
+ * 2. An undo begins once each old member's node has called recovery.settle after the member's end, or is fenced.
+ * 3. undo_prepare() ends before any member calls data_files_restore(), whose locks it would take for foreign ones.
+ * 4. All members have ended data_files_restore() before undo_finish() begins, so one that fails leaves /data as it is.
+ * 5. undo_finish() ends before any member maps a file or runs. */
 #pragma once
 
 #include <abi/types.h>
@@ -10,6 +19,9 @@ struct object;
 
 /* Adds a line to the task's standard error. */
 void log_note(const char *format, ...) __attribute__((format(printf, 1, 2)));
+
+/* What the task's mark must have for the journal with this number. */
+uint64_t journal_mark(uint64_t number);
 
 /* ---- journals.c. `next` is the number of the journal that the task gets. ---- */
 

@@ -32,6 +32,21 @@ void log_note(const char *format, ...)
                      NULL);
 }
 
+static bool shares_journal(void)
+{
+    return mover.members && mover.journaled;
+}
+
+uint64_t data_task(void)
+{
+    return shares_journal() ? task_first_member(mover.task) : mover.task;
+}
+
+uint64_t journal_mark(uint64_t number)
+{
+    return number && shares_journal() ? number | JOURNAL_OF_JOB : number;
+}
+
 uint64_t data_volume(void)
 {
     uint64_t volume;

@@ -227,7 +227,7 @@ static bool check_entry(const char *name, uint64_t inode, void *context)
 static void check_new_directory(struct chain *chain)
 {
     handle_t directory;
-    must(recovery_open(DATA_CALL, chain->inode, OWNER_ADMIN, OPEN_READ | OPEN_DIRECTORY, 0, mover.task, 0,
+    must(recovery_open(DATA_CALL, chain->inode, OWNER_ADMIN, OPEN_READ | OPEN_DIRECTORY, 0, data_task(), 0,
                        mover.authority, &directory),
          "list a directory in " STORE_MOUNT);
     data_list(directory, check_entry, chain);

@@ -23,6 +23,8 @@
 #define EACH_OF(item, items, count) for (__typeof__(*(items)) *item = (items); item && item < (items) + (count); item++)
 void *grow(void *items, size_t item_bytes, size_t count);
 
+/* The task as which the file server knows this one. It is member 0 for all members that share a journal. */
+uint64_t data_task(void);
 uint64_t data_volume(void);
 bool data_has_ids_of(uint64_t volume); /* it is this one, or this one was restored from its whole backup */
 bool data_describe(uint64_t inode, bool with_path, struct data_inode *out); /* false: it is gone */
@@ -43,6 +45,7 @@ struct journal_file {
     struct file_attributes attributes;
 };
 
+void make_directory_of(uint64_t task);
 /* Fails unless the job's options let changes be taken back. */
 void undo_require_permission(bool may_have_served);
 void journal_append(uint64_t number, enum change_kind kind, uint64_t subject, const char *text);
@@ -81,7 +84,8 @@ struct claim {
     struct piece xattrs; /* the set that the inode had */
     size_t earlier;      /* the file's claim before it, plus 1 */
     bool has_failed;
-    bool is_void; /* the check has found that it was not carried out */
+    bool is_settled; /* its length has counted */
+    bool is_void;    /* the check has found that it was not carried out */
 };
 
 /* An inode that the task has claimed. */

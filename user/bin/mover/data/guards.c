@@ -23,9 +23,9 @@ static _Noreturn void give_up_on(uint64_t inode, const char *who, const char *st
 
 void guards_begin(uint64_t journal)
 {
-    checkpoint_path(mover.task, 0, NULL, anchor_path);
+    checkpoint_path(data_task(), 0, NULL, anchor_path);
     own_directory = data_directory(anchor_path, 0755);
-    checkpoint_path(mover.task, journal, LOCKS_SUFFIX, anchor_path);
+    checkpoint_path(data_task(), journal, LOCKS_SUFFIX, anchor_path);
     anchor = journal ? data_directory(anchor_path, 0700) : 0;
 }
 
@@ -35,7 +35,7 @@ void guards_add(uint64_t inode, uint64_t token, enum touch touch)
     if (map_get(&guarded, inode, 0) > touch)
         return;
     map_set(&guarded, inode, 0, touch + 1);
-    const err_t err = recovery_guard(DATA_CALL, inode, token, mover.task, anchor,
+    const err_t err = recovery_guard(DATA_CALL, inode, token, data_task(), anchor,
                                      touch == TOUCH_MOVES_AWAY ? own_directory : 0, mover.authority);
     if (err == E_AGAIN)
         give_up_on(inode, "another program", "locked");
@@ -51,8 +51,8 @@ void guards_add(uint64_t inode, uint64_t token, enum touch touch)
 static uint64_t find_used(const uint64_t *inodes, size_t count, bool retires)
 {
     uint64_t used;
-    must(recovery_find_used(DATA_CALL, mover.task, retires, inodes, (uint32_t)(count * sizeof *inodes), mover.authority,
-                            &used),
+    must(recovery_find_used(DATA_CALL, data_task(), retires, inodes, (uint32_t)(count * sizeof *inodes),
+                            mover.authority, &used),
          "ask all nodes who uses its files in " STORE_MOUNT);
     return used;
 }

@@ -1,7 +1,9 @@
 /* Creates a task's journals, and decides which of them an undo takes back.
  *
  * An undo has two parts. The first seals the journals and checks everything, and the second makes the changes. That one
- * is recorded in the task's next journal like any change of names, so it can be interrupted and repeated. */
+ * is recorded in the task's next journal like any change of names, so it can be interrupted and repeated.
+ *
+ * Member 0 of a job does all of this for the others. */
 #include <abi/roles.h>
 #include <base/assert.h>
 #include <base/crc32c.h>
@@ -15,6 +17,11 @@
 static struct journal_file *journals; /* in rising order */
 static size_t journal_count;
 static enum { NOTHING_TO_UNDO, UNDO_PLANNED, UNDO_OF_0_3 } prepared;
+
+static bool owns_journals(void)
+{
+    return data_task() == mover.task;
+}
 
 /* ---- writing ---- */
 
@@ -37,17 +44,17 @@ static void write_record(const char *path, uint32_t flags, struct change_record 
 void journal_append(uint64_t number, enum change_kind kind, uint64_t subject, const char *text)
 {
     char path[STORE_PATH_MAX];
-    checkpoint_path(mover.task, number, CHANGES_SUFFIX, path);
+    checkpoint_path(data_task(), number, CHANGES_SUFFIX, path);
     write_record(path, OPEN_APPEND,
                  (struct change_record){.kind = (uint8_t)kind, .bytes = strlen(text) + 1, .subject = subject}, text);
 }
 
 /* Its group tells the file server whose journals it has. */
-void make_task_directory(void)
+void make_directory_of(uint64_t task)
 {
     char path[STORE_PATH_MAX];
     struct file_attributes a;
-    checkpoint_path(mover.task, 0, NULL, path);
+    checkpoint_path(task, 0, NULL, path);
     if (!data_attributes(path, &a) && (mover.owner == OWNER_ADMIN || a.group == mover.owner))
         return;
     (void)data_directory(STORE_ROOT, 0755);
@@ -58,20 +65,27 @@ void make_task_directory(void)
              "create a directory in " CHECKPOINT_ROOT);
 }
 
+void make_task_directory(void)
+{
+    make_directory_of(mover.task);
+}
+
 /* It gets its name only with its first record, since an empty journal is an abandoned one. Only admins can read it: it
  * may get bytes of a file that the task can write but not read. An earlier try of this allocation may have made it. */
 void journal_create(uint64_t number, uint32_t attempt)
 {
     char path[STORE_PATH_MAX], draft[STORE_PATH_MAX];
     struct file_attributes a;
+    if (!owns_journals())
+        return;
     make_task_directory();
     if (mover.version == 1) {
         released_journal_create(number, attempt);
         return;
     }
     const struct change_begun begun = {data_volume(), attempt, mover.undo == SCHED_UNDO_NEVER};
-    checkpoint_path(mover.task, number, CHANGES_SUFFIX, path);
-    checkpoint_path(mover.task, number, DRAFT_SUFFIX, draft);
+    checkpoint_path(data_task(), number, CHANGES_SUFFIX, path);
+    checkpoint_path(data_task(), number, DRAFT_SUFFIX, draft);
     const err_t err = data_attributes(path, &a);
     must(err == E_NO_ENTRY ? E_OK : err, "begin a journal");
     if (!err)
@@ -103,7 +117,7 @@ static void list_journals(uint64_t first)
 {
     char path[STORE_PATH_MAX];
     handle_t directory;
-    checkpoint_path(mover.task, 0, NULL, path);
+    checkpoint_path(data_task(), 0, NULL, path);
     const err_t err = names_open(DATA_CALL, OPEN_READ | OPEN_DIRECTORY, 0, path, &directory, NULL, NULL);
     if (err == E_NO_ENTRY)
         return;
@@ -124,7 +138,7 @@ static uint32_t read_journals(uint64_t next)
             must(recovery_seal(DATA_CALL, j->attributes.inode, mover.authority), "close a journal");
     }
     EACH_OF (j, journals, journal_count) {
-        must(recovery_open(DATA_CALL, j->attributes.inode, OWNER_ADMIN, OPEN_READ, 0, mover.task, 0, mover.authority,
+        must(recovery_open(DATA_CALL, j->attributes.inode, OWNER_ADMIN, OPEN_READ, 0, data_task(), 0, mover.authority,
                            &j->file),
              "read a journal");
         must(file_attributes(j->file, DEADLINE_NEVER, &j->attributes, sizeof j->attributes, NULL), "read a journal");
@@ -179,6 +193,8 @@ void undo_abandon(enum mover_status status)
 
 void undo_prepare(uint64_t next)
 {
+    if (!owns_journals())
+        return;
     list_journals(mover.number);
     if (mover.header.version > 1 && (!journal_count || journals[0].number != mover.number))
         GIVE_UP("its journal is missing");
@@ -192,7 +208,7 @@ static void remove_released_journals(void)
 {
     char path[STORE_PATH_MAX];
     for (size_t i = journal_count; i-- > 0;) {
-        checkpoint_path(mover.task, journals[i].number, JOURNAL_SUFFIX, path);
+        checkpoint_path(data_task(), journals[i].number, JOURNAL_SUFFIX, path);
         if (journals[i].is_of_0_3)
             must(names_unlink(DATA_CALL, false, path), "remove a journal");
     }
@@ -219,6 +235,8 @@ static bool has_records(void)
 
 void undo_finish(uint64_t next)
 {
+    if (!owns_journals())
+        return;
     if (mover.version > 1)
         journal_create(next, 0);
     carry_out(next);
@@ -255,7 +273,7 @@ static bool undo_previous_attempt(uint32_t attempt)
 void journal_begin(uint32_t attempt, bool undoes)
 {
     char directory[STORE_PATH_MAX];
-    if (undoes && undo_previous_attempt(attempt))
+    if (undoes && owns_journals() && undo_previous_attempt(attempt))
         return;
     checkpoint_path(mover.task, 0, NULL, directory);
     const int error = store_remove_tree(directory);

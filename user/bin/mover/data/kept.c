@@ -59,7 +59,7 @@ void kept_discard(void)
 
 const char *kept_begin(void)
 {
-    const unsigned long long job = mover.task / checkpoint_task(1, 0), rank = mover.task % checkpoint_task(1, 0);
+    const unsigned long long job = data_task() / checkpoint_task(1, 0), rank = data_task() % checkpoint_task(1, 0);
     (void)data_directory(UNDONE_ROOT, 0755);
     const size_t used = (size_t)snprintf(folder, sizeof folder, UNDONE_ROOT "/%llu", job);
     (void)data_directory(folder, 0755);

@@ -54,6 +54,7 @@ static void read_name(uint64_t inode, const struct change_name *change)
     plan.names[plan.name_count - 1].is_by_undo = change->is_by_undo;
 }
 
+/* If a claim's length has counted, the check must still compare its state with that of the claim that took effect. */
 static void read_failure(uint64_t link)
 {
     const size_t name = map_get(&plan.links, link, 0), claim = map_get(&plan.tokens, link, 0);
@@ -61,7 +62,7 @@ static void read_failure(uint64_t link)
         plan.names[name - 1].has_failed = true;
         plan.chains[plan.names[name - 1].chain].steps--;
     }
-    if (claim)
+    if (claim && !plan.claims[claim - 1].is_settled)
         plan.claims[claim - 1].has_failed = true;
 }
 
@@ -105,9 +106,11 @@ static struct claimed *settled_file(uint64_t inode)
 {
     struct claimed *file = file_of(inode);
     ASSERT(file->settled_claim <= file->last_claim && file->last_claim <= plan.claim_count);
-    for (size_t at = file->last_claim; at > file->settled_claim; at = plan.claims[at - 1].earlier)
+    for (size_t at = file->last_claim; at > file->settled_claim; at = plan.claims[at - 1].earlier) {
+        plan.claims[at - 1].is_settled = true;
         if (!plan.claims[at - 1].has_failed)
             lower(file, plan.claims[at - 1].before.bytes);
+    }
     file->settled_claim = file->last_claim;
     return file;
 }

@@ -39,7 +39,7 @@ static handle_t open_inode(const struct data_file *saved)
     handle_t file;
     const uint32_t flags = saved->flags | (saved->attributes.kind == FILE_DIRECTORY ? OPEN_DIRECTORY : 0);
     must_open(saved, recovery_open(DATA_CALL, saved->attributes.inode, user_of(saved), flags, saved->position,
-                                   mover.task, 0, mover.authority, &file));
+                                   data_task(), 0, mover.authority, &file));
     return file;
 }
 
@@ -82,7 +82,7 @@ static void require_locks_unbroken(const struct data_file *saved)
     struct data_inode now;
     if (mover.is_exact || !data_describe(saved->attributes.inode, false, &now))
         return;
-    const bool was_own = now.lock_count == saved->lock_count + 1 && now.lock_task == mover.task;
+    const bool was_own = now.lock_count == saved->lock_count + 1 && now.lock_task == data_task();
     if (now.lock_count != saved->lock_count && !was_own)
         give_up_on(saved, "has been locked by another program");
 }
@@ -93,7 +93,7 @@ static void restore_locks(const struct data_file *saved, handle_t file, bool is_
     if (is_same_volume)
         require_locks_unbroken(saved);
     IMAGE_EACH (const struct saved_lock, lock, RECORD_LOCK, record_of(saved)->owner) {
-        const err_t err = recovery_lock(file, DEADLINE_NEVER, mover.task, lock, sizeof *lock, mover.authority);
+        const err_t err = recovery_lock(file, DEADLINE_NEVER, data_task(), lock, sizeof *lock, mover.authority);
         if (err == E_AGAIN)
             fail(MOVER_FAILED, "another program holds a lock on " STORE_MOUNT "%.100s", saved->path);
         must(err, "lock a file in " STORE_MOUNT " again");
@@ -128,8 +128,8 @@ handle_t data_memory_restore(uint64_t serial, uint64_t journal)
             best = saved;
     if (!best)
         fail(MOVER_DAMAGED, "its image lacks a file");
-    must(recovery_map(restored(record_of(best)->owner), DEADLINE_NEVER, mover.task, journal, best->mapped_low,
-                      best->mapped_high, best->has_stores, false, mover.authority, &memory),
+    must(recovery_map(restored(record_of(best)->owner), DEADLINE_NEVER, data_task(), journal_mark(journal),
+                      best->mapped_low, best->mapped_high, best->has_stores, false, mover.authority, &memory),
          "map a file in " STORE_MOUNT " again");
     return memory;
 }

@@ -4,7 +4,9 @@
  * the task is to leave, its locks stay in force for as long as the directory NUMBER.locks exists.
  *
  * A periodic checkpoint keeps no lock in force. The inode only counts how often exclusive locks on the saved ranges
- * pass to another program. If any has passed, a restore after a loss gives up. */
+ * pass to another program. If any has passed, a restore after a loss gives up.
+ *
+ * Members that share a journal share both directories too, which are member 0's. */
 #include <abi/roles.h>
 
 #include "data.h"
@@ -21,9 +23,9 @@ static size_t mapping_count;
 static uint64_t own_directory(const char *suffix, uint64_t *known)
 {
     char path[STORE_PATH_MAX];
-    checkpoint_path(mover.task, mover.number, suffix, path);
+    checkpoint_path(data_task(), mover.number, suffix, path);
     if (!*known) {
-        make_task_directory();
+        make_directory_of(data_task());
         *known = data_directory(path, 0700);
     }
     return *known;
@@ -35,7 +37,7 @@ static uint64_t hold(handle_t file, bool parks_locks)
     static uint64_t open_files, anchor;
     uint64_t count;
     const uint64_t directory = own_directory(OPEN_SUFFIX, &open_files);
-    must(recovery_hold(file, DEADLINE_NEVER, mover.task, directory,
+    must(recovery_hold(file, DEADLINE_NEVER, data_task(), directory,
                        parks_locks ? own_directory(LOCKS_SUFFIX, &anchor) : 0, mover.authority, &count),
          "keep a file that it has open in " STORE_MOUNT);
     return count;
@@ -116,7 +118,7 @@ void data_files_hold(void)
 {
     for (size_t i = 0; i < inode_count; i++) {
         handle_t file;
-        if (recovery_open(DATA_CALL, inodes[i], OWNER_ADMIN, 0, 0, mover.task, 0, mover.authority, &file) != E_OK)
+        if (recovery_open(DATA_CALL, inodes[i], OWNER_ADMIN, 0, 0, data_task(), 0, mover.authority, &file) != E_OK)
             continue;
         (void)hold(file, false);
         os_handle_close(file);
@@ -126,6 +128,8 @@ void data_files_hold(void)
 void data_files_commit(void)
 {
     must(recovery_commit(DATA_CALL, mover.task, mover.authority), "commit its writes to " STORE_MOUNT);
+    if (data_task() != mover.task) /* a member is itself only until it has a journal */
+        must(recovery_commit(DATA_CALL, data_task(), mover.authority), "commit its writes to " STORE_MOUNT);
 }
 
 void data_files_begin_journal(uint64_t journal)
@@ -134,8 +138,8 @@ void data_files_begin_journal(uint64_t journal)
         handle_t memory;
         if (!m->has_stores)
             continue;
-        must(recovery_map(m->file, DEADLINE_NEVER, mover.task, journal, m->low, m->high, true, true, mover.authority,
-                          &memory),
+        must(recovery_map(m->file, DEADLINE_NEVER, data_task(), journal_mark(journal), m->low, m->high, true, true,
+                          mover.authority, &memory),
              "commit its stores to " STORE_MOUNT);
         os_handle_close(memory);
     }

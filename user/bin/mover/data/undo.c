@@ -47,7 +47,7 @@ static const struct piece *piece_at(size_t index)
 static handle_t open_file(const struct claimed *file)
 {
     handle_t handle;
-    must(recovery_open(DATA_CALL, file->inode, OWNER_ADMIN, OPEN_READ | OPEN_WRITE, 0, mover.task, file->token,
+    must(recovery_open(DATA_CALL, file->inode, OWNER_ADMIN, OPEN_READ | OPEN_WRITE, 0, data_task(), file->token,
                        mover.authority, &handle),
          "open a file that the task has changed");
     return handle;
@@ -149,8 +149,8 @@ static void each_file(bool restores)
 static err_t move(struct chain *chain, uint64_t directory, const char *text)
 {
     struct name *from = &plan.names[chain->present - 1];
-    return recovery_move(DATA_CALL, mover.task, journal, from->place.directory, from->text, from->place.link,
-                         chain->token, directory, text, mover.authority);
+    return recovery_move(DATA_CALL, data_task(), journal_mark(journal), from->place.directory, from->text,
+                         from->place.link, chain->token, directory, text, mover.authority);
 }
 
 static void move_to_folder(struct chain *chain)

@@ -235,7 +235,7 @@ err_t file_commit(struct file *file); /* the writes */
 /* Without the mutex. For a sync: waits for the other syncs that are likely to share its commit, or for that commit. */
 void file_gather_syncs(struct file *file);
 /* For a combiner's copy of a file, which has the blocks of the offers. Makes one attempt. */
-err_t file_commit_jointly(struct file *file, uint32_t epoch, bool *maybe_applied);
+err_t file_commit_jointly(struct file *file, uint32_t epoch, bool keeps_tenure, bool *maybe_applied);
 /* Gives the fences of an inode after a write under that one. E_STALE_FENCE if it has seen a newer token of the lock. */
 err_t fences_add(struct slice earlier, struct fence fence, struct array *fences);
 /* The writes and the mapped writes. Returns the result for the mapped writes; lost writes count in `failures`. */

@@ -46,7 +46,7 @@ struct PACKED fence {
 
 /* The task that makes a change, if it is movable. */
 struct writer {
-    uint64_t task, journal; /* as in struct task_mark */
+    uint64_t task, journal; /* as in struct task_mark. With JOURNAL_OF_JOB, the task is member 0 */
     uint64_t undone_token;  /* not 0: an undo makes the change, and only while the inode has this token */
 };
 

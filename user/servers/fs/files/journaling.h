@@ -9,7 +9,7 @@ struct file;
 struct claim_attempts {
     uint64_t digest;
     struct tenure tenure;
-    uint32_t count;
+    uint32_t count; /* of those that have claimed the inode */
 };
 
 struct journaling {
@@ -28,6 +28,7 @@ struct naming {
     struct journal *journal; /* of this attempt; NULL: nothing is recorded */
     uint64_t link, hidden_link;
     struct array pending, recorded;
+    uint64_t pending_claims, recorded_claims; /* checksums of the claims among those */
     uint32_t count;
     uint64_t kept_bytes; /* of the file that it removes */
     bool is_relative;    /* the paths start at open directories */

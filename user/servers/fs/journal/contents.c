@@ -3,7 +3,7 @@
 #include "files/file.h"
 #include "journal/journal.h"
 
-#define CLAIMS_MAX  3u    /* for one change. It needs more only if others keep changing the file */
+#define CLAIMS_MAX  3u    /* for one change. It needs more only if writers without the journal keep changing the file */
 #define SAVED_SLOTS 1024u /* blocks whose saved pieces an open file remembers */
 #define PIECES      16u
 #define PIECE_BYTES (CHUNK_BYTES / PIECES)
@@ -182,18 +182,21 @@ static err_t record_attempt(struct journal *j, struct file *file, const struct i
     struct array claim = {0};
     const uint64_t state[] = {inode_digest(&file->inode), inode_tenure(&file->inode).token, j->inode};
     const uint64_t digest = checksum(SLICE_OF(state), 0);
-    if (attempts->count && attempts->digest == digest)
+    if (attempts->tenure.journal && attempts->digest == digest)
         return E_OK;
-    if (attempts->count == CLAIMS_MAX)
-        return journal_abandon(j, "written to a file in /data together with another program");
-    if (inode_tenure(&file->inode).journal != j->inode)
+    if (inode_tenure(&file->inode).journal != j->inode) {
+        if (attempts->count == CLAIMS_MAX)
+            return journal_abandon(j, "written to a file in /data together with another program");
         TRY(require_current(file));
+        attempts->count++;
+    }
     struct tenure tenure = claim_encode(&claim, j, &file->inode, fs_token(j->fs));
     const err_t err = record(j, file, next->fields.bytes, writes, array_slice(&claim), &tenure);
     array_free(&claim);
     TRY(err);
     tenure.base = smaller(tenure.base, next->fields.bytes);
-    *attempts = (struct claim_attempts){digest, tenure, attempts->count + 1};
+    attempts->digest = digest;
+    attempts->tenure = tenure;
     return E_OK;
 }
 

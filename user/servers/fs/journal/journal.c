@@ -36,7 +36,8 @@ static struct path path_of(uint64_t task, uint64_t number, const char *suffix)
     base_format(path.text, sizeof path.text, CHECKPOINTS_DIRECTORY "/%llx", (unsigned long long)task);
     const size_t used = strlen(path.text);
     if (suffix)
-        base_format(path.text + used, sizeof path.text - used, "/%llx%s", (unsigned long long)number, suffix);
+        base_format(path.text + used, sizeof path.text - used, "/%llx%s", (unsigned long long)journal_number(number),
+                    suffix);
     return path;
 }
 
@@ -294,22 +295,28 @@ static err_t free_if_earlier(const struct entry *entry, void *journal)
 {
     const struct journal *j = journal;
     const struct slice name = {entry->name, entry->name_bytes};
-    if (has_suffix(name, REMOVED_SUFFIX) && number_in(name) <= j->number)
+    const uint64_t number = journal_number(j->number);
+    if (has_suffix(name, REMOVED_SUFFIX) && number_in(name) <= number)
         (void)path_remove(j->fs, ADMIN, path_of(j->task, number_in(name), REMOVED_SUFFIX).text, true);
-    if (has_suffix(name, OPEN_SUFFIX) && number_in(name) <= j->number)
+    if (has_suffix(name, OPEN_SUFFIX) && number_in(name) <= number)
         (void)path_remove(j->fs, ADMIN, path_of(j->task, number_in(name), OPEN_SUFFIX).text, true);
-    if (has_suffix(name, CHANGES_SUFFIX) && number_in(name) < j->number)
+    if (has_suffix(name, CHANGES_SUFFIX) && number_in(name) < number)
         (void)resize_journal(j->fs, entry->inode, 0, (struct origin){0});
     return E_OK;
 }
 
-static void free_space(struct journal *j)
+static void visit_task_directory(struct journal *j, err_t (*visit)(const struct entry *, void *))
 {
     struct inode directory;
     if (path_lookup(j->fs, ADMIN, path_of(j->task, 0, NULL).text, &directory) != E_OK)
         return;
-    (void)directory_visit(j->fs, directory.value->id, free_if_earlier, j);
+    (void)directory_visit(j->fs, directory.value->id, visit, j);
     value_drop(directory.value);
+}
+
+static void free_space(struct journal *j)
+{
+    visit_task_directory(j, free_if_earlier);
     if (j->kept_bytes + j->kept_before >= NOTICEABLE_BYTES)
         reaper_flush(j->fs);
     j->kept_bytes = j->kept_before = j->removed = 0;
@@ -346,11 +353,48 @@ err_t journal_abandon_for(struct fs *fs, struct writer writer, const char *deed)
 
 /* ---- space ---- */
 
+static err_t add_kept(const struct entry *entry, void *journal)
+{
+    struct journal *j = journal;
+    struct inode inode;
+    const struct slice name = {entry->name, entry->name_bytes};
+    if (has_suffix(name, REMOVED_SUFFIX)) {
+        if (number_in(name) == journal_number(j->number))
+            j->removed = entry->inode;
+        (void)directory_visit(j->fs, entry->inode, add_kept, j);
+    }
+    if ((entry->link & LINK_HIDDEN || has_suffix(name, CHANGES_SUFFIX)) && !inode_read(j->fs, entry->inode, &inode)) {
+        j->kept_before += inode_attributes(&inode).allocated_bytes;
+        value_drop(inode.value);
+    }
+    return E_OK;
+}
+
+/* A server counts only what its own member keeps. */
+static void measure_job(struct journal *j)
+{
+    j->kept_bytes = j->kept_before = 0;
+    visit_task_directory(j, add_kept);
+}
+
+/* NULL unless it takes records. A job's journal may keep much before this server has used it. */
+static struct journal *hold_recording(struct fs *fs, struct writer writer)
+{
+    struct journal *j;
+    if (!writer.journal || (!(writer.journal & JOURNAL_OF_JOB) && !find(fs, writer)) || acquire(fs, writer, &j) != E_OK)
+        return NULL;
+    if (j->state == JOURNAL_RECORDS)
+        return j;
+    journal_leave(j);
+    return NULL;
+}
+
 static bool is_in_the_way(struct journal *j, uint64_t more_bytes)
 {
     struct fs_status s = {0};
     struct array rows = {0};
     j->checked_at = host_now();
+    j->allowance = larger(j->allowance, NOTICEABLE_BYTES); /* or every rank of a member would look at once */
     const err_t err = j->fs->space->read_status(j->fs, &s, &rows);
     array_free(&rows);
     s.free_bytes = reserve_deduct(s.free_bytes, s.total_bytes);
@@ -358,20 +402,29 @@ static bool is_in_the_way(struct journal *j, uint64_t more_bytes)
     if (err || !s.total_bytes)
         return false;
     const uint64_t left = s.free_bytes - smaller(s.free_bytes, more_bytes);
-    return left < s.total_bytes / LOW_SPACE_SHARE && left < j->kept_bytes + j->kept_before + more_bytes;
+    if (left >= s.total_bytes / LOW_SPACE_SHARE)
+        return false;
+    if (j->number & JOURNAL_OF_JOB && (!j->measured_at || left < j->measured_at - j->measured_at / 4)) {
+        j->measured_at = left;
+        measure_job(j);
+    }
+    const uint64_t kept = j->kept_bytes + j->kept_before + more_bytes;
+    return left < kept && kept >= NOTICEABLE_BYTES;
+}
+
+static bool is_due_for_look(struct journal *j, uint64_t written_bytes, uint64_t kept_bytes)
+{
+    if (!(j->number & JOURNAL_OF_JOB) && j->kept_bytes + j->kept_before + kept_bytes < NOTICEABLE_BYTES)
+        return false;
+    j->allowance -= smaller(j->allowance, written_bytes + kept_bytes);
+    return !j->allowance || host_now() >= j->checked_at + SECOND;
 }
 
 err_t journal_watch_space(struct fs *fs, struct writer writer, uint64_t written_bytes, uint64_t kept_bytes)
 {
-    struct journal *j = writer.journal ? find(fs, writer) : NULL;
-    if (!j || j->state != JOURNAL_RECORDS || j->kept_bytes + j->kept_before + kept_bytes < NOTICEABLE_BYTES)
-        return E_OK;
-    j->allowance -= smaller(j->allowance, written_bytes + kept_bytes);
-    if (j->allowance && host_now() < j->checked_at + SECOND)
-        return E_OK;
-    j->users++;
+    struct journal *j = hold_recording(fs, writer);
     err_t err = E_OK;
-    if (is_in_the_way(j, kept_bytes))
+    if (j && is_due_for_look(j, written_bytes, kept_bytes) && is_in_the_way(j, kept_bytes))
         err = journal_abandon(j, NULL);
     journal_leave(j);
     return err;
@@ -379,8 +432,11 @@ err_t journal_watch_space(struct fs *fs, struct writer writer, uint64_t written_
 
 bool journal_give_way(struct fs *fs, struct writer writer)
 {
-    const struct journal *j = writer.journal ? find(fs, writer) : NULL;
-    if (!j || j->state != JOURNAL_RECORDS || (!j->removed && j->kept_bytes + j->kept_before < NOTICEABLE_BYTES))
-        return false;
-    return journal_abandon_for(fs, writer, "needed the space that its journal took") == E_OK;
+    struct journal *j = hold_recording(fs, writer);
+    if (j && j->number & JOURNAL_OF_JOB)
+        measure_job(j);
+    const bool keeps_space = j && (j->removed || j->kept_bytes + j->kept_before >= NOTICEABLE_BYTES);
+    const bool has_given = keeps_space && journal_abandon(j, "needed the space that its journal took") == E_OK;
+    journal_leave(j);
+    return has_given;
 }

@@ -3,6 +3,7 @@
  *
  *   - A change is recorded inside the attempt that makes it, from the inodes that its swap compares.
  *   - A journal never fails a change for lack of space, or makes it wait for other writers. It is abandoned instead.
+ *   - The servers of a job's members append to one journal. A race among them only repeats the attempt.
  *   - Only the journals of the admin role's tasks may take the reserve.
  *   - A journal that is sealed or removed takes no record, so a copy of a task that was restored cannot commit.
  *
@@ -18,7 +19,7 @@ struct file;
 struct journal {
     struct journal *next;
     struct fs *fs;
-    uint64_t task, number, inode;
+    uint64_t task, number, inode; /* `number` may have JOURNAL_OF_JOB */
     uint32_t users;
     enum { JOURNAL_RECORDS, JOURNAL_NEVER_UNDONE, JOURNAL_OF_0_3, JOURNAL_ABANDONED } state;
     enum { ROLE_UNKNOWN, ROLE_ADMIN, ROLE_LIMITED } role; /* of the task */
@@ -26,6 +27,7 @@ struct journal {
     uint64_t kept_bytes, kept_before; /* the space that it takes, and that the task's previous journal does */
     uint64_t checked_at,
         allowance;        /* when free space was last looked at; how much may be written until the next look */
+    uint64_t measured_at; /* of a job: the free bytes when it last measured what all members keep; 0: never */
     struct array created; /* for released.c: inodes */
     uint64_t locked[16];  /* some inodes that it has a CHANGE_LOCKED for */
 };

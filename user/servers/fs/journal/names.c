@@ -31,7 +31,7 @@ static err_t abandon(struct naming *c, const char *deed)
 static err_t naming_begin(struct view *view, struct naming *c)
 {
     journal_leave(c->journal);
-    c->pending.bytes = 0;
+    c->pending.bytes = c->pending_claims = 0;
     TRY(journal_enter(view->fs, c->writer, &c->journal));
     if (!c->journal)
         return E_OK;
@@ -77,7 +77,10 @@ static void claim(struct view *view, struct naming *c, struct inode *inode, uint
 {
     if (c->undoes || inode->fields.header.type != FILE_REGULAR)
         return;
+    const size_t start = c->pending.bytes;
     const struct tenure tenure = claim_encode(&c->pending, c->journal, inode, token);
+    if (c->pending.bytes > start)
+        c->pending_claims = checksum(slice_from(array_slice(&c->pending), start), c->pending_claims);
     view_splice(view, &inode->tenure, inode->tenure, SLICE_OF(tenure));
 }
 
@@ -180,6 +183,12 @@ static void add_failure(struct batch *b, const struct naming *c)
     batch_add(b, CHANGE_FAILED, c->hidden_link, NO_BYTES, NO_BYTES);
 }
 
+/* A file that another member has changed needs no claim. */
+static bool may_have_met_others(const struct naming *c)
+{
+    return !(c->writer.journal & JOURNAL_OF_JOB) || c->pending_claims != c->recorded_claims;
+}
+
 static err_t naming_record(struct naming *c)
 {
     if (!c->pending.bytes)
@@ -188,8 +197,9 @@ static err_t naming_record(struct naming *c)
         return E_CONFLICT; /* another request has abandoned the journal */
     if (c->pending.bytes == c->recorded.bytes && memcmp(c->pending.at, c->recorded.at, c->pending.bytes) == 0)
         return E_OK;
-    if (c->count++ == RECORDS_MAX)
+    if (may_have_met_others(c) && c->count++ == RECORDS_MAX)
         return abandon(c, "renamed or removed a file in /data that another program was changing");
+    c->recorded_claims = c->pending_claims;
     struct batch b = batch_begin(c->journal);
     b.undoes = c->undoes;
     if (c->recorded.bytes)

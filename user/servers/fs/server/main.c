@@ -26,10 +26,16 @@ struct fence request_fence(const struct request *r)
     return r->fence.shared ? (struct fence){0} : (struct fence){r->fence.lock[0], r->fence.value};
 }
 
-struct writer request_writer(const struct request *r)
+/* The mark of a caller that has gone is unknown, and its change could escape its journal. */
+err_t request_writer(const struct request *r, struct writer *writer)
 {
-    const struct task_mark mark = request_mark(r);
-    return (struct writer){mark.task, mark.journal, 0};
+    struct task_mark mark = {0};
+    if (os_capture(r->reply, OP_REPLY_MARK, (uint64_t)&mark, 0, 0, 0).err == E_GONE)
+        return E_INTERRUPTED;
+    *writer = (struct writer){mark.task, mark.journal, 0};
+    if (mark.journal & JOURNAL_OF_JOB)
+        writer->task = task_first_member(mark.task);
+    return E_OK;
 }
 
 err_t path_below_mount(const char *absolute, const char **path)

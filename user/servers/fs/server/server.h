@@ -71,13 +71,15 @@ void transport_review(const struct array *node_states);
 void workers_run(void); /* the caller becomes the first */
 /* Blocks until badge_close was called for each IPC_CLOSED that the kernel has delivered. */
 void workers_catch_up(uint64_t deadline);
+/* Blocks until the other calls have ended whose callers have gone. */
+void workers_await_abandoned(const struct request *own);
 void *request_scratch(const struct request *r); /* IPC_LENT_MAX bytes, valid until the reply is sent */
 
 /* main.c */
 /* Moves an array's bytes to the scratch memory. */
 const void *request_output(const struct request *r, struct array *bytes, uint32_t *length);
 struct fence request_fence(const struct request *r);
-struct writer request_writer(const struct request *r);
+err_t request_writer(const struct request *r, struct writer *writer); /* E_INTERRUPTED: the caller has gone */
 /* Strips "/data". */
 err_t path_below_mount(const char *absolute, const char **path);
 
@@ -97,8 +99,8 @@ bool badge_close(uint64_t badge);
 /* Blocks until the inode's open files that are closed by now have released their locks, or `caller` is closed itself.
  */
 void badges_await_closes(uint64_t inode, uint64_t caller, uint64_t deadline);
-struct opener *badge_opener(uint64_t badge);           /* NULL if it names none */
-struct origin request_origin(const struct request *r); /* of a request on an open file */
+struct opener *badge_opener(uint64_t badge);                          /* NULL if it names none */
+err_t request_origin(const struct request *r, struct origin *origin); /* of a request on an open file */
 
 /* mirror.c */
 err_t serve_memory(struct request *r, const struct file_memory_in *in, struct file_memory_out *out);

@@ -34,6 +34,7 @@ struct worker {
     handle_t thread;
     uint64_t messages; /* that it has begun to work on */
     struct subject subject;
+    const struct request *request; /* that it serves, or NULL */
     bool is_busy;
     bool wants_lock; /* it has a message; set without the tasks' lock */
 };
@@ -98,6 +99,15 @@ void workers_catch_up(uint64_t deadline)
 {
     await_each_worker(deadline); /* one that has answered `open` closes its copy of the handle, maybe the last */
     await_each_worker(deadline); /* one that has received IPC_CLOSED calls badge_close */
+}
+
+void workers_await_abandoned(const struct request *own)
+{
+    ((struct worker *)own->server->context)->request = NULL; /* it changes nothing, so nobody waits for it */
+    workers_catch_up(DEADLINE_NEVER);
+    for (const struct worker *w = pool; w < pool + workers; w++)
+        while (w->request && !reply_wanted(w->request->reply))
+            pause_for(MILLISECOND);
 }
 
 /* ---- admission ---- */
@@ -199,7 +209,10 @@ static struct parked_call *find_admitted(const struct worker *self)
 /* Releases the badge. */
 static err_t serve(const struct service *service, struct request *r, struct subject subject)
 {
+    struct worker *w = r->server->context;
+    w->request = r;
     err_t err = vfs_dispatch(service, r);
+    w->request = NULL;
     refusal_note(r, err);
     if (err == E_QUOTA)
         err = refuse_for_quota(r, subject.user);

@@ -50,7 +50,7 @@ enum { MOVER_CONTROL = 17, MOVER_OUTPUT = 18, MOVER_ERRORS = 19, MOVER_STREAM = 
 
 static inline uint64_t checkpoint_task(uint64_t job, uint32_t rank)
 {
-    return job << 20 | rank;
+    return job << TASK_RANK_BITS | rank;
 }
 
 /* Numbers rise from allocation to allocation, so two copies of a task never write the same file. */

@@ -90,7 +90,7 @@ err_t commit_try(struct file *file, void *context)
     next.fences = array_slice(&fences);
     if (!err && file->uploaded && file->upload_generation != next.fields.generation)
         err = blocks_upload_again(file);
-    if (!err)
+    if (!err && !commit->keeps_tenure)
         err = file->fs->journaling->contents(file, &next, file->counts.changed, commit->origin.writer, &commit->claims);
     if (!err)
         err = manifest_build(file, &change, &scratch);
@@ -110,21 +110,37 @@ err_t commit_try(struct file *file, void *context)
     return err;
 }
 
-err_t file_commit_jointly(struct file *file, uint32_t epoch, bool *maybe_applied)
+err_t file_commit_jointly(struct file *file, uint32_t epoch, bool keeps_tenure, bool *maybe_applied)
 {
-    struct commit commit = {.origin = file->origin, .joint_epoch = epoch};
+    struct commit commit = {.origin = file->origin, .joint_epoch = epoch, .keeps_tenure = keeps_tenure};
     const err_t err = commit_try(file, &commit);
     *maybe_applied = commit.maybe_applied;
     return err;
 }
 
-/* A journal and a mapping need to know the contents that the commit replaces. A joint commit could move an append. */
+/* A mapping needs to know the contents that the commit replaces. A joint commit could move an append. The rivals of a
+ * single task end its tenure. */
 static bool may_offer(const struct file *file, const struct commit *commit)
 {
     const struct writer writer = commit->origin.writer;
     if (has_reported_offset(file))
         return false;
-    return !commit->change && !writer.task && !writer.journal && !writer.undone_token && !file->mapping;
+    if (writer.journal && !(writer.journal & JOURNAL_OF_JOB))
+        return false;
+    return !commit->change && !writer.undone_token && !file->mapping;
+}
+
+/* Rule 6 of joint.h. The records for one base serve all that have the same tenure. E_NOT_SUPPORTED: the writer must
+ * claim the inode, which takes a swap of its own. */
+static err_t record_offer(struct file *file, struct commit *commit, bool *keeps_tenure)
+{
+    struct inode next = file->inode;
+    const uint64_t token = inode_tenure(&next).token;
+    next.fields.bytes = file_size(file, &next);
+    if (!token || token != commit->claims.tenure.token)
+        TRY(file->fs->journaling->contents(file, &next, true, commit->origin.writer, &commit->claims));
+    *keeps_tenure = next.tenure.bytes != 0;
+    return *keeps_tenure && inode_tenure(&next).token != token ? E_NOT_SUPPORTED : E_OK;
 }
 
 static err_t try_offer(struct file *file, struct commit *commit)
@@ -135,8 +151,10 @@ static err_t try_offer(struct file *file, struct commit *commit)
     TRY(err);
     if (file->uploaded && file->upload_generation != file->inode.fields.generation)
         TRY(blocks_upload_again(file));
+    bool keeps_tenure;
+    TRY(record_offer(file, commit, &keeps_tenure));
     file->swapping_bytes = file_allocated_bytes(file) - inode_attributes(&file->inode).allocated_bytes;
-    err = offer_writes(file, commit->lease);
+    err = offer_writes(file, commit->lease, keeps_tenure);
     file->swapping_bytes = 0;
     commit->maybe_applied = err != E_CONFLICT && err != E_NOT_SUPPORTED;
     return err;

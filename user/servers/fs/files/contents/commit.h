@@ -15,6 +15,7 @@ struct commit {
     const struct attribute_change *change; /* may be NULL */
     bool changed, maybe_applied;
     uint32_t joint_epoch; /* as in struct conditions */
+    bool keeps_tenure;    /* the offering servers have recorded it */
     bool was_stale;       /* an attempt began on an old inode */
     bool is_alone;        /* no combiner takes its writes */
 };

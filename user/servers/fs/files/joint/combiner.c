@@ -1,7 +1,7 @@
 /* Collects the offers for a file, decides when to commit them, and answers them. joint.h has the rules.
  *
  * The combiner waits for offers as a node waits for syncs (files/gathering.h). Locks, mapped files and the writes of
- * movable tasks make no offers, and queue instead. */
+ * a single task with a journal make no offers, and queue instead. */
 #include "files/accounts/usage.h"
 #include "files/joint/joint.h"
 #include "quorum/garbage.h"

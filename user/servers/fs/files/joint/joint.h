@@ -12,7 +12,9 @@
  *    base is replaced, and then looks for its receipt. So no write is committed twice, or after its sync has failed
  *    for certain.
  * 4. The chunks of an offer belong to its server until the offer is committed.
- * 5. Safety does not depend on there being one combiner, or on any server using it. */
+ * 5. Safety does not depend on there being one combiner, or on any server using it.
+ * 6. A writer with a journal offers only on a base that its journal has claimed, and first records what the offer
+ *    replaces. The inode keeps that tenure only if all offers of the commit are of this kind. */
 #pragma once
 
 #include "files/file.h"
@@ -27,6 +29,8 @@ struct PACKED offer_part {
     uint32_t start, offer_bytes;
 };
 
+enum offer_flags { OFFER_CLEARS_SET_IDS = 1, OFFER_KEEPS_TENURE = 2 /* from LEVEL_MEMBERS on */ };
+
 /* An offer begins with this, and then has its pieces. */
 struct PACKED offer_head {
     uint64_t base_version, written_ns;
@@ -34,7 +38,7 @@ struct PACKED offer_head {
     struct fence fence;
     struct gathering gathering; /* from the last verdict */
     uint32_t epoch;
-    uint8_t clears_set_ids;
+    uint8_t flags; /* enum offer_flags */
 };
 
 /* A whole block that is durable as `chunk`, or else the data that follows. */
@@ -74,7 +78,7 @@ struct joint {
 
 /* offer.c. Blocks. Offers the writes on file->inode, and then adopts a newer inode if there is one. The errors are
  * those of a verdict, except that an unknown outcome gives E_IO. */
-err_t offer_writes(struct file *file, uint32_t lease);
+err_t offer_writes(struct file *file, uint32_t lease, bool keeps_tenure);
 
 /* combiner.c. Takes the request, and does not block. */
 void combiner_serve(struct fs *fs, struct envelope *request);

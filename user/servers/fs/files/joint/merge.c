@@ -8,6 +8,7 @@ struct merge {
     struct file file; /* is in no table, and has no mutex */
     struct array fences, receipts, placements;
     struct array overwritten; /* the ids of offered chunks that the commit does not use */
+    bool keeps_tenure;        /* rule 6 */
 };
 
 static void put_chunk(struct merge *m, struct offer_piece piece)
@@ -89,7 +90,7 @@ static bool admit(struct merge *m, const struct offer *offer)
     const struct receipt receipt = {(uint16_t)offer->node, offer->operation, offer->head.base_version};
     array_add(&m->receipts, SLICE_OF(receipt));
     m->file.written_ns = larger(m->file.written_ns, offer->head.written_ns);
-    m->file.origin.clears_set_ids |= offer->head.clears_set_ids;
+    m->file.origin.clears_set_ids |= offer->head.flags & OFFER_CLEARS_SET_IDS;
     return true;
 }
 
@@ -118,6 +119,8 @@ static err_t merge_offers(struct merge *m, struct offer *offers)
         offer->appended_at = file_size(&m->file, &m->file.inode);
         if (offer->is_rejected)
             continue;
+        if (!(offer->head.flags & OFFER_KEEPS_TENURE))
+            m->keeps_tenure = false;
         array_add(&m->placements, SLICE_OF(offer->appended_at));
         TRY(put_pieces(m, slice_from(array_slice(&offer->encoded), sizeof offer->head)));
     }
@@ -137,14 +140,14 @@ static err_t verdict_of(err_t err, bool maybe_applied)
 
 err_t merge_and_commit(struct fs *fs, struct inode *inode, struct offer *offers, uint32_t epoch)
 {
-    struct merge m = {.file = {.fs = fs, .id = inode->value->id, .inode = *inode}};
+    struct merge m = {.file = {.fs = fs, .id = inode->value->id, .inode = *inode}, .keeps_tenure = true};
     bool maybe_applied = false;
     value_hold(inode->value);
     err_t err = fs_reserve_ids(fs);
     if (!err)
         err = merge_offers(&m, offers);
     if (!err)
-        err = file_commit_jointly(&m.file, epoch, &maybe_applied);
+        err = file_commit_jointly(&m.file, epoch, m.keeps_tenure, &maybe_applied);
     if (!err) {
         EACH (const uint64_t, id, m.overwritten) {
             reaper_add(fs, (struct garbage){GARBAGE_CHUNKS, *id, 0});

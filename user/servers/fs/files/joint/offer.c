@@ -21,15 +21,18 @@ static void add_block(struct array *to, const struct block *block)
     }
 }
 
-static struct array encode_offer(const struct file *file)
+static struct array encode_offer(const struct file *file, bool keeps_tenure)
 {
+    uint8_t flags = keeps_tenure ? OFFER_KEEPS_TENURE : 0;
+    if (file->origin.clears_set_ids)
+        flags |= OFFER_CLEARS_SET_IDS;
     const struct offer_head head = {.base_version = file->inode.value->history.version,
                                     .written_ns = file->written_ns,
                                     .buffered_bytes = file->buffered_bytes,
                                     .fence = file->origin.fence,
                                     .gathering = file->nodes,
                                     .epoch = file->fs->roster->epoch,
-                                    .clears_set_ids = file->origin.clears_set_ids != 0};
+                                    .flags = flags};
     struct array offer = {0};
     array_add(&offer, SLICE_OF(head));
     if (file->appended.bytes) {
@@ -74,9 +77,9 @@ static err_t send_part(struct file *file, uint32_t node, struct offer_part part,
     return err;
 }
 
-static err_t send_offer(struct file *file, uint32_t node, uint64_t operation)
+static err_t send_offer(struct file *file, uint32_t node, uint64_t operation, bool keeps_tenure)
 {
-    struct array offer = encode_offer(file);
+    struct array offer = encode_offer(file, keeps_tenure);
     struct offer_part part = {operation, 0, (uint32_t)offer.bytes};
     err_t err = E_AGAIN;
     for (; err == E_AGAIN && part.start < offer.bytes; part.start += OFFER_PART_BYTES)
@@ -125,7 +128,7 @@ static err_t confirm_lease(struct fs *fs, uint32_t lease)
     return E_OK;
 }
 
-err_t offer_writes(struct file *file, uint32_t lease)
+err_t offer_writes(struct file *file, uint32_t lease, bool keeps_tenure)
 {
     struct fs *fs = file->fs;
     const uint64_t base_version = file->inode.value->history.version, operation = fs_token(fs);
@@ -133,7 +136,7 @@ err_t offer_writes(struct file *file, uint32_t lease)
     if (!combiner || rpc_lags(fs, combiner, file->id))
         return E_NOT_SUPPORTED;
     TRY(confirm_lease(fs, lease));
-    err_t err = send_offer(file, combiner, operation);
+    err_t err = send_offer(file, combiner, operation, keeps_tenure);
     if (err != E_OK && err != E_CONFLICT && err != E_NOT_SUPPORTED)
         err = find_outcome(file, operation, base_version);
     if (!err && file->inode.value->history.version == base_version) /* the verdict had no room for the value */

@@ -52,7 +52,9 @@ err_t serve_memory(struct request *r, const struct file_memory_in *in, struct fi
 {
     if (r->remote)
         return E_NODE_BOUND;
-    return mirror_map(badge_opener(r->badge), in, request_origin(r), false, out);
+    struct origin origin;
+    TRY(request_origin(r, &origin));
+    return mirror_map(badge_opener(r->badge), in, origin, false, out);
 }
 
 void mirror_describe(const struct file *file, struct data_file *saved)

@@ -68,11 +68,12 @@ static struct opener *opener_of(const struct request *r)
     return badge_opener(r->badge);
 }
 
-struct origin request_origin(const struct request *r)
+err_t request_origin(const struct request *r, struct origin *origin)
 {
-    struct origin origin = {request_fence(r), .writer = request_writer(r)};
-    origin.writer.undone_token = opener_of(r)->undone_token;
-    return origin;
+    *origin = (struct origin){.fence = request_fence(r)};
+    TRY(request_writer(r, &origin->writer));
+    origin->writer.undone_token = opener_of(r)->undone_token;
+    return E_OK;
 }
 
 err_t badge_require_room(uint32_t user)
@@ -181,7 +182,9 @@ void badges_await_closes(uint64_t inode, uint64_t caller, uint64_t deadline)
 static err_t write_slice(struct request *r, uint64_t offset, struct slice data)
 {
     struct opener *o = opener_of(r);
-    return events_after(opener_write(o, offset, data, request_origin(r)), o, data.bytes ? IN_MODIFY : 0);
+    struct origin origin;
+    TRY(request_origin(r, &origin));
+    return events_after(opener_write(o, offset, data, origin), o, data.bytes ? IN_MODIFY : 0);
 }
 
 /* From the caller's memory to the scratch memory. */
@@ -256,13 +259,17 @@ static err_t on_seek(struct request *r, const struct file_seek_in *in, struct fi
 
 static err_t on_truncate(struct request *r, const struct file_truncate_in *in, struct file_truncate_out *out)
 {
-    return events_after(opener_truncate(opener_of(r), in->bytes, request_origin(r)), opener_of(r), IN_MODIFY);
+    struct origin origin;
+    TRY(request_origin(r, &origin));
+    return events_after(opener_truncate(opener_of(r), in->bytes, origin), opener_of(r), IN_MODIFY);
 }
 
 static err_t on_allocate(struct request *r, const struct file_allocate_in *in, struct file_allocate_out *out)
 {
     struct vfs_allocation a = {in->action, in->offset, in->offset + in->bytes};
-    TRY(opener_allocate(opener_of(r), &a, request_origin(r)));
+    struct origin origin;
+    TRY(request_origin(r, &origin));
+    TRY(opener_allocate(opener_of(r), &a, origin));
     out->done = a.offset - in->offset;
     return events_after(E_OK, opener_of(r), in->action == ALLOCATE_CHECK ? 0 : IN_MODIFY);
 }
@@ -272,7 +279,9 @@ static err_t on_xattr(struct request *r, const struct file_xattr_in *in, struct 
     struct vfs_xattr_call call = VFS_XATTR_CALL_OF(in, opener_of(r)->user, request_scratch(r));
     if (vfs_xattr_changes(in->action) && opener_of(r)->flags & OPEN_BIND_READ_ONLY)
         return E_READ_ONLY;
-    TRY(opener_xattr(opener_of(r), &call, request_origin(r).writer));
+    struct origin origin;
+    TRY(request_origin(r, &origin));
+    TRY(opener_xattr(opener_of(r), &call, origin.writer));
     if (vfs_xattr_changes(in->action))
         events_report_use(opener_of(r)->file, IN_ATTRIB);
     *out = (struct file_xattr_out){call.result, vfs_xattr_answer_bytes(&call)};
@@ -340,7 +349,9 @@ static err_t on_change(struct request *r, const struct file_change_in *in, struc
 {
     if (opener_of(r)->flags & OPEN_BIND_READ_ONLY)
         return E_READ_ONLY;
-    return opener_change(opener_of(r), in->which, &VFS_VALUES_OF(in), request_origin(r).writer, vfs_ids_of(r));
+    struct origin origin;
+    TRY(request_origin(r, &origin));
+    return opener_change(opener_of(r), in->which, &VFS_VALUES_OF(in), origin.writer, vfs_ids_of(r));
 }
 
 static err_t on_sync(struct request *r, const struct file_sync_in *in, struct file_sync_out *out)

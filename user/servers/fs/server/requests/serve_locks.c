@@ -113,7 +113,8 @@ static struct range_lock make_lock(uint32_t type, uint64_t owner, uint64_t first
 err_t serve_lock(struct request *r, const struct file_lock_in *in, struct file_lock_out *out)
 {
     struct range_lock lock = make_lock(in->type, in->owner, in->first, in->last);
-    const struct writer writer = request_writer(r);
+    struct writer writer;
+    TRY(request_writer(r, &writer));
     const uint64_t task = writer.task;
     struct opener *o = badge_opener(r->badge);
     if (lock.type == FILE_LOCK_EXCLUSIVE && in->owner != FS_LOCK_MAPPING && !o->file->inode.value->snapshot)
@@ -133,7 +134,9 @@ err_t serve_lock(struct request *r, const struct file_lock_in *in, struct file_l
 err_t serve_lock_test(struct request *r, const struct file_lock_test_in *in, struct file_lock_test_out *out)
 {
     const struct range_lock wanted = make_lock(in->type, in->owner, in->first, in->last);
-    const uint64_t task = request_writer(r).task;
+    struct writer writer;
+    TRY(request_writer(r, &writer));
+    const uint64_t task = writer.task;
     struct opener *o = badge_opener(r->badge);
     struct range_lock lock = wanted;
     TRY(opener_lock(o, &lock, LOCK_TEST, task));

@@ -31,8 +31,7 @@ static err_t writer_of(const struct request *r, handle_t directory, const char *
                        struct caller *caller)
 {
     TRY(reader_of(r, directory, path, follows, caller));
-    caller->writer = request_writer(r);
-    return E_OK;
+    return request_writer(r, &caller->writer);
 }
 
 err_t request_look_up_at(const struct request *r, handle_t directory, const char *path, bool follows,
@@ -81,8 +80,8 @@ static err_t on_reopen(struct request *r, const struct directory_reopen_in *in, 
     badge_release(badge); /* the request's handle keeps it */
     if (file->inode.fields.header.type != FILE_REGULAR)
         return E_NOT_SUPPORTED;
-    const struct caller caller = {
-        .user = badge_user(r->badge), .start = file->id, .writer = request_writer(r), .ids = vfs_ids_of(r)};
+    struct caller caller = {.user = badge_user(r->badge), .start = file->id, .ids = vfs_ids_of(r)};
+    TRY(request_writer(r, &caller.writer));
     TRY(bind_open(r, in->opened, &caller, "", in->flags, 0, &opener));
     out->kind = FILE_REGULAR;
     out->bytes = file_size(opener.file, &opener.file->inode);
@@ -104,8 +103,9 @@ err_t directory_walk(struct request *r, struct vfs_path *path, uint64_t top, str
 
 err_t directory_handle(struct request *r, uint64_t id, handle_t *handle_out)
 {
-    const struct caller caller = {.user = badge_user(r->badge), .start = id, .writer = request_writer(r)};
+    struct caller caller = {.user = badge_user(r->badge), .start = id};
     struct opener opener;
+    TRY(request_writer(r, &caller.writer));
     TRY(opener_open(&the_fs, &caller, "", OPEN_NAME_ONLY, 0, request_fence(r), &opener));
     return badge_create(&opener, handle_out);
 }
@@ -198,7 +198,8 @@ static err_t on_link_file(struct request *r, const struct directory_link_file_in
 {
     const char *to = in->path;
     const uint64_t badge = vfs_badge_of(r, in->file);
-    struct caller caller = {.user = badge_user(r->badge), .writer = request_writer(r), .ids = vfs_ids_of(r)};
+    struct caller caller = {.user = badge_user(r->badge), .ids = vfs_ids_of(r)};
+    TRY(request_writer(r, &caller.writer));
     TRY(bind_check_change(r, in->directory, to, false, E_EXISTS, E_READ_ONLY));
     if (bind_of(r, in->file, "") & OPEN_BIND_READ_ONLY)
         return E_CROSS_DEVICE;

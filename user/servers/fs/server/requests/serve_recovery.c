@@ -202,6 +202,14 @@ static err_t on_commit(struct request *r, const struct recovery_commit_in *in, s
     return files_commit_all(&the_fs, in->task);
 }
 
+static err_t on_settle(struct request *r, const struct recovery_settle_in *in, struct recovery_settle_out *out)
+{
+    if (!capture_is_permitted(in->authority))
+        return E_NO_RIGHT;
+    workers_await_abandoned(r);
+    return files_commit_all(&the_fs, 0);
+}
+
 static const struct range_lock *lock_of(const struct opener *o, uint64_t index)
 {
     EACH (const struct range_lock, held, o->file->locks) {
@@ -306,4 +314,5 @@ const struct recovery_server recovery_handlers = {.volume = on_volume,
                                                   .has_link = on_has_link,
                                                   .guard = on_guard,
                                                   .find_used = on_find_used,
-                                                  .skip_holes = on_skip_holes};
+                                                  .skip_holes = on_skip_holes,
+                                                  .settle = on_settle};
