@@ -51,3 +51,8 @@ op direct 30 "For job servers: commit a struct direct_report, and get a struct d
   in  bytes report[128]
   out bytes answer[128]
   fail E_NO_RIGHT, E_INVALID, E_CONFLICT
+
+op barrier 40 "For job servers: a member gives a struct barrier_report, and gets a struct barrier_answer once the barrier is passed or abandoned. E_CONFLICT: the allocation has ended"
+  in  bytes report[256]
+  out bytes answer[256]
+  fail E_NO_RIGHT, E_INVALID, E_CONFLICT

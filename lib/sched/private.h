@@ -86,6 +86,12 @@ static inline bool job_has_independent_ranks(const struct sched_job *job)
     return !job->spec.mpi && !job->periodic && !job_is_service(job);
 }
 
+/* From the first allocation of a placement until its fate is applied. Its members are not pending meanwhile. */
+static inline bool job_has_placement(const struct sched_job *job)
+{
+    return job->members && job->members->phase != MEMBERS_WAITING;
+}
+
 /* Only a service's update replaces tasks. */
 static inline bool task_is_superseded(const struct sched_task *task)
 {
@@ -214,6 +220,12 @@ void task_place(struct sched *s, struct sched_task *task, uint32_t node, uint32_
 void task_note_end(struct sched *s, struct sched_task *task, uint32_t cause, uint32_t code);
 void task_request_stop(struct sched *s, struct sched_task *task, enum task_stop reason);
 void task_ended(struct sched *s, struct sched_task *task, uint32_t cause, uint32_t code);
+/* What may follow that: the task is queued again, or its restart policy decides. */
+void task_requeue(struct sched *s, struct sched_task *task, uint64_t delay_ms);
+void task_conclude(struct sched *s, struct sched_task *task);
+/* Its node has run out of memory, and it may try again. The second counts that try, and returns its delay. */
+bool task_was_crowded_out(const struct sched *s, const struct sched_task *task);
+uint64_t task_note_eviction(struct sched_task *task);
 /* Counts a task that is not allocated as failed. */
 void task_give_up(struct sched *s, struct sched_task *task, enum task_stop reason);
 /* Queues an ended task again. */
@@ -286,7 +298,7 @@ static inline bool job_is_cut_short(const struct sched_job *job)
 
 static inline uint32_t job_pending(const struct sched_job *job)
 {
-    if (job->stopped || job->periodic)
+    if (job->stopped || job->periodic || job_has_placement(job))
         return 0;
     if (job_is_cut_short(job))
         return job_saved_count(job);
@@ -582,8 +594,60 @@ void moves_demand(const struct sched *s, const struct sched_task *task, struct s
 /* The movable task that a node reports on. NULL: that is not, or no longer, an allocation. */
 struct sched_task *moves_find(const struct sched *s, uint32_t node, uint64_t fence, uint64_t job, uint32_t allocation);
 void moves_forget(struct move_row *move); /* its checkpoints */
+/* `move` is the task's, or its job's. */
+void moves_note_checkpoint(const struct sched *s, const struct sched_task *task, struct move_row *move,
+                           uint64_t checkpoint);
+void moves_note_refusal(const struct sched *s, struct sched_task *task, const char *reason);
+void moves_note_failed_restore(struct sched_move *move);
+uint64_t moves_restore_delay_ms(uint32_t tries);
 /* False: it has nothing to say. */
 bool moves_reason(const struct sched_job *job, char *to, uint32_t capacity);
+
+/* members.c, cuts.c and barriers.c: all are for jobs with `members`. */
+void members_review(struct sched *s, struct sched_job *job);
+void members_loaded(struct sched_job *job);
+/* The nodes that can restore no member of a saved job. */
+struct node_set members_other_cpu(const struct sched *s, const struct sched_job *job);
+/* Sets `next_node` of every member of a saved job. False: one finds none. */
+bool members_choose_nodes(const struct sched *s, struct sched_job *job, const struct sched_demand *demand);
+/* Before the first allocation of a placement. Returns the number of its attempt. */
+uint32_t members_begin(struct sched_job *job, uint32_t last_attempt);
+void members_note_end(struct sched *s, struct sched_task *task);
+/* Ends the placement of a preempted member that cannot be saved. */
+void members_give_way(struct sched *s, const struct sched_task *preempted);
+/* Copies the job's checkpoints to a member's row. The second does that for all, and stores the job. */
+void members_mirror(struct sched_task *task);
+void members_store(struct sched *s, struct sched_job *job);
+void members_clear_reasons(struct sched_job *job);
+void cuts_begin(const struct sched *s, struct sched_job *job); /* when the members begin to run */
+void cuts_review(struct sched *s, struct sched_job *job);
+void cuts_grant_turns(struct sched *s);
+void barriers_reset(struct sched_job *job, enum barrier passed);
+bool barrier_is_complete(const struct sched_job *job, enum barrier barrier);
+void barriers_note_trouble(struct sched_members *m, uint32_t rank, enum member_trouble trouble, const char *reason);
+
+/* As checkpoint_number() of <jobs/checkpoint.h>. */
+static inline uint64_t members_number(const struct sched_members *m, uint32_t count)
+{
+    return (uint64_t)m->placement << 32 | count;
+}
+
+/* They go back to a checkpoint, or to their start. */
+static inline bool members_resume(const struct sched_members *m)
+{
+    return m->move.row.checkpoint || m->goes_back;
+}
+
+/* All have the allocations of their placement, and are to keep them. */
+static inline bool members_are_intact(const struct sched_job *job)
+{
+    return job->members->fate == FATE_OPEN && !job->stopped && job->allocated == job->count;
+}
+
+static inline bool member_awaits_fate(const struct sched_task *task)
+{
+    return task->job->members && task->row.state == TASK_WAITING && task->row.flags & TASK_LEAVING;
+}
 
 /* reach.c: the task has gone back to this checkpoint, or with 0 to its start. */
 void reach_go_back(struct sched_move *move, uint64_t checkpoint);

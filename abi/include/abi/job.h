@@ -63,7 +63,8 @@ enum task_stop {
     TASK_STOP_RANK,
     TASK_STOP_UPDATE,
     TASK_STOP_GANG, /* another rank of an MPI job has failed */
-    TASK_STOP_REQUEUE
+    TASK_STOP_REQUEUE,
+    TASK_STOP_ROLLBACK /* it is a member, and what the members have done since their checkpoint is discarded */
 };
 
 /* Causes in addition to enum exit_cause. */

@@ -57,7 +57,7 @@ void sched_requeue(struct sched *s, struct sched_job *job, uint32_t rank, uint32
         if (!task_is_allocated(task) || task->row.allocation > allocations ||
             (rank != ALL_RANKS && task->row.rank != rank))
             continue;
-        if (task->row.stop == TASK_STOP_PREEMPT) /* which would save a movable task */
+        if (task->row.stop == TASK_STOP_PREEMPT || (job->members && !job->stopped)) /* it might continue otherwise */
             task->row.stop = TASK_STOP_NONE;
         task_request_stop(s, task, TASK_STOP_REQUEUE);
     }

@@ -31,6 +31,8 @@ bool level_allows_planning(const struct sched *s, char refusal[JOB_TEXT_MAX + 1]
 
 void job_finish_if_done(struct sched *s, struct sched_job *job)
 {
+    if (job_has_placement(job) && !job->stopped)
+        return;
     for (struct sched_task *task = job->tasks, *next; task && job_is_cut_short(job) && job->waiting; task = next) {
         next = task->next;
         if (task->row.state == TASK_WAITING && !task_is_saved(task))
@@ -42,6 +44,8 @@ void job_finish_if_done(struct sched *s, struct sched_job *job)
     mail_job_finishes(s, job);
     job->finished = true;
     job->suspended = job->force = false;
+    if (job->members)
+        *job->members = (struct sched_members){0};
     job->finished_s = s->now_s;
     expiry_note_date(s, job->finished_s);
     queue_remove(s, job);
@@ -61,6 +65,8 @@ static void trim(struct sched *s, struct sched_job *job)
         next = task->next;
         if (!job->stopped && task->row.rank < job->next_rank)
             continue;
+        if (member_awaits_fate(task))
+            attempt_keep(s, task, ATTEMPT_CANCELLED);
         if (task_is_allocated(task))
             task_request_stop(s, task, job->stopped ? TASK_STOP_JOB : TASK_STOP_SCALE);
         else if (task->row.state == TASK_WAITING || task->row.rank >= job->count)
@@ -173,6 +179,8 @@ void sched_loaded(struct sched *s)
         if (s->jobs[i]->finished && (s->jobs[i]->spec.movable || sched_item_next(&s->jobs[i]->spec, SCHED_FILE, NULL)))
             s->garbage++;
         fail_missing_tasks(s->jobs[i]);
+        if (s->jobs[i]->members)
+            members_loaded(s->jobs[i]);
         trim(s, s->jobs[i]);
         kept_collect(s, s->jobs[i]);
         service_loaded(s, s->jobs[i]);

@@ -165,7 +165,8 @@ void mail_task_requeued(struct sched *s, struct sched_task *task)
 {
     const bool continues = task->move && (task->move->row.checkpoint || task->row.cause == TASK_MOVED ||
                                           task->row.cause == TASK_NOT_RESTORED);
-    if (asks_for_mail(s, task->job) && !continues && !was_not_started(task) && task->row.stop != TASK_STOP_GANG)
+    const bool follows_another = task->row.stop == TASK_STOP_GANG || task->row.stop == TASK_STOP_ROLLBACK;
+    if (asks_for_mail(s, task->job) && !continues && !was_not_started(task) && !follows_another)
         tell_once(s, task, MAIL_REQUEUE);
 }
 

@@ -70,7 +70,7 @@ void task_request_stop(struct sched *s, struct sched_task *task, enum task_stop 
     store_task(s, task);
 }
 
-static void requeue(struct sched *s, struct sched_task *task, uint64_t delay_ms)
+void task_requeue(struct sched *s, struct sched_task *task, uint64_t delay_ms)
 {
     mail_task_requeued(s, task);
     attempt_keep(s, task, ATTEMPT_REPEATED);
@@ -149,11 +149,16 @@ static uint64_t backoff_ms(const struct sched_task *task)
 }
 
 /* A task that had its node to itself and took most of it would not fit anywhere else either. */
-static bool was_crowded_out(const struct sched *s, const struct sched_task *task)
+bool task_was_crowded_out(const struct sched *s, const struct sched_task *task)
 {
     const struct sched_node *node = &s->nodes[task->row.node - 1];
     bool too_large = !task->row.beside && node->tasks == 1 && task->usage.peak_bytes > node->memory_bytes / 2;
     return ran_out_of_node_memory(&task->row) && !too_large && task->evictions < EVICTIONS_MAX;
+}
+
+uint64_t task_note_eviction(struct sched_task *task)
+{
+    return (uint64_t)BACKOFF_FIRST_MS << task->evictions++;
 }
 
 static void attempt_failed(struct sched *s, struct sched_task *task)
@@ -161,12 +166,13 @@ static void attempt_failed(struct sched *s, struct sched_task *task)
     struct sched_job *job = task->job;
     if (job_is_service(job) && s->now_ms - task->placed_ms >= STABLE_MS)
         task->failures = task->evictions = 0;
-    if (!job->stopped && was_crowded_out(s, task))
-        requeue(s, task, (uint64_t)BACKOFF_FIRST_MS << task->evictions++);
+    const bool is_own_failure = job->members && job->members->fate == FATE_FAILED; /* as judged when it ended */
+    if (!job->stopped && !is_own_failure && task_was_crowded_out(s, task))
+        task_requeue(s, task, task_note_eviction(task));
     else if (!job->stopped && task_is_superseded(task)) /* the version that failed is on its way out */
-        requeue(s, task, 0);
+        task_requeue(s, task, 0);
     else if (!job->stopped && ++task->failures <= retry_limit(task))
-        requeue(s, task, backoff_ms(task));
+        task_requeue(s, task, backoff_ms(task));
     else
         fail(s, task);
 }
@@ -185,12 +191,12 @@ static void settle(struct sched *s, struct sched_task *task, bool succeeded)
     } else if (job->stopped && task->row.cause != EXIT_NODE_LOST) {
         retire(s, task, false);
     } else if (!job->stopped && task->row.stop) {
-        requeue(s, task, 0);
+        task_requeue(s, task, 0);
     } else if (!succeeded) {
         attempt_failed(s, task);
     } else if (job_is_service(job)) {
         task->failures = 0;
-        requeue(s, task, RERUN_MS);
+        task_requeue(s, task, RERUN_MS);
     } else {
         job->succeeded++;
         retire(s, task, false);
@@ -212,24 +218,32 @@ void task_note_end(struct sched *s, struct sched_task *task, uint32_t cause, uin
         direct_cancel(s, task);
 }
 
+void task_conclude(struct sched *s, struct sched_task *task)
+{
+    struct sched_job *job = task->job;
+    if (!task->row.stop && !is_loss(task->row.cause)) {
+        learn_from(s, task);
+        service_task_ended(s, task);
+    }
+    settle(s, task, task->row.cause == EXIT_EXITED && task->row.code == 0);
+    job_shed_rows(s, job);
+    job_finish_if_done(s, job);
+}
+
 void task_ended(struct sched *s, struct sched_task *task, uint32_t cause, uint32_t code)
 {
     struct sched_job *job = task->job;
     uint64_t delay_ms;
     ASSERT(task_is_allocated(task) && cause != EXIT_RUNNING);
     task_note_end(s, task, cause, code);
-    if (task->move && moves_continue(s, task, &delay_ms)) {
-        requeue(s, task, delay_ms);
+    if (job->members && !job->stopped) {
+        members_note_end(s, task);
+    } else if (task->move && moves_continue(s, task, &delay_ms)) {
+        task_requeue(s, task, delay_ms);
         job_finish_if_done(s, job);
-        return;
+    } else {
+        task_conclude(s, task);
     }
-    if (!task->row.stop && !is_loss(task->row.cause)) {
-        learn_from(s, task);
-        service_task_ended(s, task);
-    }
-    settle(s, task, task->row.cause == EXIT_EXITED && code == 0);
-    job_shed_rows(s, job);
-    job_finish_if_done(s, job);
 }
 
 static void still_running(struct sched *s, struct sched_task *task, const struct task_news *news, bool starts)

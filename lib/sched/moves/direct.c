@@ -35,8 +35,8 @@ static bool is_to_move(const struct sched_task *task)
 {
     const struct move_row *move = &task->move->row;
     const bool has_wish = move->wish == WISH_MOVE || move->wish == WISH_BALANCE || move->wish == WISH_DRAIN;
-    return has_wish && !sched_has_members(&task->job->spec) && moves_is_wanted(task) && !move->exact &&
-           !task->job->suspended && !(task->row.flags & TASK_RESUMING) && !task_is_superseded(task);
+    return has_wish && !task->job->members && moves_is_wanted(task) && !move->exact && !task->job->suspended &&
+           !(task->row.flags & TASK_RESUMING) && !task_is_superseded(task);
 }
 
 /* 0: any. */

@@ -11,7 +11,9 @@
  * is not exact is used only for a job with `checkpoint_ms`, whose journal undoes what the task has done since.
  * Without any checkpoint, steps 4 and 5 take such a task back to its start, and begin its next attempt.
  *
- * A task that cannot go back exactly ends as TASK_UNRESTORABLE, and its restart policy decides. */
+ * A task that cannot go back exactly ends as TASK_UNRESTORABLE, and its restart policy decides.
+ *
+ * The members of a job get their wishes to leave here, but take these steps together (members.c). */
 #include "../private.h"
 
 #define RESTORE_AGAIN_MS  500u /* doubles with each failure */
@@ -89,6 +91,7 @@ void moves_settle(const struct sched *s, struct sched_task *task, bool has_moved
 {
     struct move_row *move = &task->move->row;
     move->wish = move->force = move->refused = 0;
+    task->move->has_to_leave = false;
     task->move->target = 0;
     task->move->balance_ms = has_moved ? s->now_ms + BALANCE_AGAIN_MS : 0;
 }
@@ -97,8 +100,6 @@ void moves_settle(const struct sched *s, struct sched_task *task, bool has_moved
 static bool was_cut_off(const struct sched_task *task)
 {
     const uint32_t cause = task->row.cause;
-    if (sched_has_members(&task->job->spec))
-        return false;
     return task->job->spec.checkpoint_ms && (cause == EXIT_NODE_LOST || cause == TASK_NOT_SAVED ||
                                              cause == TASK_NOT_RESTORED || ran_out_of_node_memory(&task->row));
 }
@@ -113,6 +114,8 @@ bool moves_allocate(const struct sched *s, struct sched_task *task, uint32_t nod
         *move = (struct move_row){
             .cpu_features = digest_of(s, node), .moves = move->moves, .checkpoints = move->checkpoints};
     moves_settle(s, task, move->checkpoint);
+    if (task->job->members)
+        return members_resume(task->job->members);
     if (!move->checkpoint && !was_cut_off(task))
         reach_go_back(task->move, 0);
     return move->checkpoint || (was_cut_off(task) && s->level >= LEVEL_RECOVERY);
@@ -147,6 +150,17 @@ static void settle_preemption(const struct sched *s, struct sched_task *task)
     row->stop = TASK_STOP_NONE;
 }
 
+void moves_note_failed_restore(struct sched_move *move)
+{
+    if (move->tries < RESTORE_DOUBLINGS)
+        move->tries++;
+}
+
+uint64_t moves_restore_delay_ms(uint32_t tries)
+{
+    return tries ? RESTORE_AGAIN_MS << (tries - 1) : 0;
+}
+
 bool moves_continue(struct sched *s, struct sched_task *task, uint64_t *delay_ms)
 {
     struct move_row *move = &task->move->row;
@@ -156,16 +170,16 @@ bool moves_continue(struct sched *s, struct sched_task *task, uint64_t *delay_ms
         settle_preemption(s, task);
     const bool was_interrupted =
         row->cause == EXIT_NODE_LOST || row->cause == TASK_NOT_SAVED || row->stop == TASK_STOP_PREEMPT;
-    const bool has_journal = task_spec(task)->checkpoint_ms && !sched_has_members(&task->job->spec);
+    const bool has_journal = task_spec(task)->checkpoint_ms;
     const bool resumes = move->exact || was_resuming || (has_journal && was_interrupted);
     const bool continues = moves_is_wanted(task) && row->cause != TASK_UNRESTORABLE && (resumes || was_asked);
     const bool has_failed = was_resuming && !was_asked && !was_interrupted;
     row->flags &= (uint8_t) ~(TASK_LEAVING | TASK_RESUMING);
-    if (!has_failed)
+    if (has_failed)
+        moves_note_failed_restore(task->move);
+    else
         task->move->tries = 0;
-    else if (task->move->tries < RESTORE_DOUBLINGS)
-        task->move->tries++;
-    *delay_ms = has_failed ? RESTORE_AGAIN_MS << (task->move->tries - 1) : 0;
+    *delay_ms = moves_restore_delay_ms(task->move->tries);
     if (continues && was_resuming && !move->checkpoint && !was_cut_off(task))
         row->cause = TASK_NOT_RESTORED; /* so that the next allocation still goes back to the start */
     const bool is_evicted =
@@ -181,9 +195,9 @@ bool moves_continue(struct sched *s, struct sched_task *task, uint64_t *delay_ms
 
 /* ---- what nodes report ---- */
 
-static void note_checkpoint(const struct sched *s, struct sched_task *task, uint64_t checkpoint)
+void moves_note_checkpoint(const struct sched *s, const struct sched_task *task, struct move_row *move,
+                           uint64_t checkpoint)
 {
-    struct move_row *move = &task->move->row;
     move->previous = task_spec(task)->checkpoint_ms ? move->checkpoint : 0;
     move->checkpoint = checkpoint;
     move->saved_s = s->now_s;
@@ -198,7 +212,7 @@ static err_t note_leaving(const struct sched *s, struct sched_task *task, uint64
     if (move->exact || !moves_is_wanted(task))
         return move->exact && move->checkpoint == checkpoint ? E_OK : E_CONFLICT;
     move->refused = false;
-    note_checkpoint(s, task, checkpoint);
+    moves_note_checkpoint(s, task, move, checkpoint);
     move->exact = true;
     return E_OK;
 }
@@ -226,7 +240,7 @@ static err_t note_resuming(struct sched_task *task, uint64_t checkpoint)
 }
 
 /* A drain and a suspension stay wanted, and the node tries again. */
-static void note_refusal(const struct sched *s, struct sched_task *task, const char *reason)
+void moves_note_refusal(const struct sched *s, struct sched_task *task, const char *reason)
 {
     struct move_row *move = &task->move->row;
     const bool is_balancing = move->wish == WISH_BALANCE;
@@ -254,21 +268,19 @@ err_t sched_move_step(struct sched *s, uint32_t node, uint64_t fence, uint64_t j
         return E_CONFLICT;
     ASSERT(task_is_allocated(task) && task->row.node == node);
     struct move_row *move = &task->move->row;
-    if (sched_has_members(&task->job->spec) && (event == MOVE_SAVED || event == MOVE_LEFT)) {
-        base_format(move->reason, sizeof move->reason, "a member cannot be saved without the others");
+    if (task->job->members && (event == MOVE_SAVED || event == MOVE_LEFT || event == MOVE_RESUMED))
         return E_CONFLICT;
-    }
     overdue_note(s, task, event);
     if ((event == MOVE_SAVED || event == MOVE_SKIPPED) && task->move->target == node) /* a direct move is complete */
         task->move->target = 0;
     if (event == MOVE_SAVED && checkpoint > move->checkpoint && !move->exact)
-        note_checkpoint(s, task, checkpoint);
+        moves_note_checkpoint(s, task, move, checkpoint);
     else if (event == MOVE_LEFT)
         err = note_leaving(s, task, checkpoint);
     else if (event == MOVE_RESUMED)
         err = note_resuming(task, checkpoint);
     else if (event == MOVE_REFUSED)
-        note_refusal(s, task, reason);
+        moves_note_refusal(s, task, reason);
     else if (event == MOVE_SKIPPED)
         base_format(move->reason, sizeof move->reason, "%s", reason);
     if (!err && event != MOVE_QUERY && event != MOVE_SKIPPED)
@@ -389,8 +401,8 @@ static bool is_moving(const struct sched *s)
 static uint32_t idle_node_for(const struct sched *s, const struct sched_task *task)
 {
     struct sched_demand demand;
-    if (!task->move || task->job->spec.pack || task->row.stop || task->row.state != TASK_RUNNING ||
-        task->move->row.wish || s->now_ms < task->move->balance_ms)
+    if (!task->move || task->job->members || task->job->spec.pack || task->row.stop ||
+        task->row.state != TASK_RUNNING || task->move->row.wish || s->now_ms < task->move->balance_ms)
         return 0;
     moves_demand(s, task, &demand);
     demand.held = s->reservations.nodes.all;

@@ -1,6 +1,6 @@
 /* What a task with checkpoints has done that no undo takes back. Its node holds it until that is committed here, and
  * asks before it goes back to a checkpoint. Journals have the number of the checkpoint that they follow, or a higher
- * one, so the newest journal for each kind answers for every checkpoint.
+ * one, so the newest journal for each kind answers for every checkpoint. The members of a job have one such record.
  *
  * Below LEVEL_RECOVERY nothing is stored, so the next scheduler knows nothing. */
 #include "../private.h"
@@ -11,9 +11,10 @@ err_t sched_reach(struct sched *s, uint32_t node, uint64_t fence, uint64_t job, 
     struct sched_task *task = moves_find(s, node, fence, job, allocation);
     if (!task)
         return E_CONFLICT;
+    struct sched_move *move = task->job->members ? &task->job->members->move : task->move;
     *since_out = 0;
     for (uint32_t kind = 0; kind < REACH_KINDS; kind++) {
-        uint64_t *reached = &task->move->reached[kind];
+        uint64_t *reached = &move->reached[kind];
         if (kinds & 1u << kind && *reached < journal)
             *reached = journal;
         if (*reached && *reached >= journal)

@@ -1,7 +1,8 @@
 /* MPI jobs: all ranks start together with one attempt number, and when one fails or is stopped, so are the others.
  *
  * Starting and stopping can span commits, so both are decided from the rows alone. A gang is broken if a rank has
- * failed, or waits although it has already had the attempt that the others run. */
+ * failed, or waits although it has already had the attempt that the others run.
+ * The members of a movable job are placed here too, but moves/members.c stops them and decides what follows. */
 #include "../private.h"
 
 #include <abi/cluster.h>
@@ -55,6 +56,10 @@ bool gang_admits(const struct sched *s, const struct node_set *among, const stru
                GANG_WITHOUT_AGENTS_MAX);
         return false;
     }
+    if (sched_has_members(spec) && (spec->restart == JOB_RESTART_ALWAYS || spec->max_nodes || spec->per_node != 1)) {
+        REFUSE(refusal, "a movable job with nodes must be a batch job on a fixed number of them");
+        return false;
+    }
     sched_demand_begin(&demand, spec, among);
     demand.has_ports = sched_item_next(spec, SCHED_PORT, NULL);
     EACH_INDEX_OF (i, among) {
@@ -81,7 +86,7 @@ static void stop_all(struct sched *s, struct sched_job *job)
 
 void gang_review(struct sched *s, struct sched_job *job)
 {
-    if (job->stopped || (!job->failed && !job->waiting))
+    if (job->stopped || job_has_placement(job) || (!job->failed && !job->waiting))
         return;
     const struct gang g = survey(job);
     if (!job->failed && g.waiting_attempt < g.attempt)
@@ -142,10 +147,16 @@ uint32_t gang_start(struct sched *s, struct sched_job *job, struct sched_demand 
             s->due_ms = g.due_ms;
         return 0;
     }
-    if (gang_capacity(s, job, demand) < job_pending(job)) {
+    const bool is_saved = job->members && job_saved_count(job);
+    if (is_saved)
+        demand->other_cpu = members_other_cpu(s, job);
+    if (gang_capacity(s, job, demand) < job_pending(job) || (is_saved && !members_choose_nodes(s, job, demand))) {
         stop_all(s, job);
         return job_pending(job);
     }
+    uint32_t attempt = continues ? g.attempt : g.attempt + 1;
+    if (job->members)
+        attempt = members_begin(job, g.attempt);
     struct ranking ranking = {.nodes = s->nodes, .demand = demand};
     struct sched_task *next = job->tasks; /* the first whose rank is not lower */
     for (uint32_t rank = 0; rank < job->count; rank++) {
@@ -154,7 +165,7 @@ uint32_t gang_start(struct sched *s, struct sched_job *job, struct sched_demand 
             next = task->next;
         if (task && task->row.state != TASK_WAITING)
             continue;
-        uint32_t node = ranking_choose(s, &ranking, job);
+        uint32_t node = task && is_saved ? task->move->next_node : ranking_choose(s, &ranking, job);
         if (!node)
             break;
         if (!task)
@@ -163,9 +174,10 @@ uint32_t gang_start(struct sched *s, struct sched_job *job, struct sched_demand 
             break;
         if (rank >= job->next_rank)
             job->next_rank = rank + 1;
-        task->row.attempt = g.attempt - continues;
         task->failures = g.failures;
-        task_allocate(s, task, node);
+        task_allocate_unstored(s, task, node);
+        task->row.attempt = attempt;
+        store_task(s, task);
         demand_add(s, demand, task);
     }
     return 0;

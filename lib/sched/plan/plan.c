@@ -286,6 +286,8 @@ static void review_jobs(struct sched *s)
             moves_review(s, job);
             overdue_review(s, job);
         }
+        if (job->members)
+            members_review(s, job);
         if (job->spec.mpi)
             gang_review(s, job);
         else if (job->previous || job->successor)
@@ -314,5 +316,6 @@ err_t sched_plan(struct sched *s)
     plan_jobs(s);
     places_release(s);
     moves_balance(s);
+    cuts_grant_turns(s);
     return sched_commit(s);
 }

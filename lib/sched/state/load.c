@@ -96,6 +96,17 @@ static bool load_retry(struct sched *s, struct sched_job *job, uint32_t first, c
            retry_load(s, job, first, value + 1);
 }
 
+static bool load_members(struct sched_job *job, const void *value, uint32_t bytes)
+{
+    if (!job->members)
+        return false;
+    if (record_members_read(value, bytes, job->members))
+        return true;
+    *job->members = (struct sched_members){0};
+    job->damage = DAMAGE_SPEC; /* so that its counters do not revive it */
+    return false;
+}
+
 static bool load_counters(struct sched *s, struct sched_job *job, const void *value, uint32_t bytes)
 {
     struct sched_job read = *job;
@@ -142,6 +153,8 @@ static bool load_task(struct sched *s, struct sched_job *job, char kind, uint32_
     task->placed_ms = task->ready_ms = s->now_ms;
     task->is_inherited = true;
     task_set_state(s, task, read.row.state);
+    if (job->members)
+        members_mirror(task);
     return true;
 }
 
@@ -172,6 +185,8 @@ static bool load_record(struct sched *s, const char *key, const void *value, uin
         return job && load_kept(s, job, rank, value, bytes);
     case 'm':
         return sched_count_notice(s, key);
+    case 'q':
+        return job && load_members(job, value, bytes);
     case 'r':
         return job && load_retry(s, job, rank, value, bytes);
     case 'n':

@@ -105,6 +105,27 @@ static void put_counters(struct sched *s, const struct sched_job *job)
     end_value(s, record_key('s', job->id, 0), &w);
 }
 
+static void put_members(struct sched *s, const struct sched_job *job)
+{
+    const struct sched_members *m = job->members;
+    uint8_t value[MEMBERS_BYTES];
+    struct wire_writer w = begin_value(value, sizeof value);
+    if (!m)
+        return;
+    MEMBERS_FIELDS(PUT)
+    ASSERT(!w.failed);
+    batch_set(&s->batch, record_key('q', job->id, 0), value, job->finished ? 0 : w.used);
+}
+
+/* As begin_atomic(), with space for put_members(). `job` may be NULL. */
+static void begin_atomic_for(struct sched *s, const struct sched_job *job, uint32_t count, uint32_t bytes)
+{
+    if (job && job->members)
+        begin_atomic(s, count + 1, bytes + MEMBERS_BYTES);
+    else
+        begin_atomic(s, count, bytes);
+}
+
 static struct sched_record task_key(const struct sched_task *task)
 {
     return record_key(task->row.flags & TASK_SUCCESSOR ? 'u' : 't', task->row.job, task->row.rank);
@@ -184,7 +205,7 @@ void erase_kept(struct sched *s, const struct sched_job *job, uint32_t number)
 
 void store_attempt(struct sched *s, const struct sched_attempt *kept, const void *value, uint32_t bytes)
 {
-    begin_atomic(s, 4, bytes + ROW_BYTES + TASK_BYTES + MOVE_BYTES);
+    begin_atomic_for(s, sched_find(s, kept->job), 4, bytes + ROW_BYTES + TASK_BYTES + MOVE_BYTES);
     batch_set(&s->batch, record_key('v', kept->job, kept->number), value, bytes);
 }
 
@@ -196,14 +217,16 @@ void store_notice(struct sched *s, uint64_t serial, uint32_t user, const void *v
 
 void store_job(struct sched *s, const struct sched_job *job)
 {
-    begin_atomic(s, 1, ROW_BYTES);
+    begin_atomic_for(s, job, 1, ROW_BYTES);
     put_counters(s, job);
+    put_members(s, job);
 }
 
 void store_task(struct sched *s, const struct sched_task *task)
 {
-    begin_atomic(s, 2, ROW_BYTES + task_bytes(task->job));
+    begin_atomic_for(s, task->job, 2, ROW_BYTES + task_bytes(task->job));
     put_counters(s, task->job);
+    put_members(s, task->job);
     put_task(s, task);
 }
 
@@ -273,7 +296,8 @@ void erase_job(struct sched *s, struct sched_job *job)
         begin_atomic(s, 1, 0);
         batch_set(&s->batch, record_key('r', job->id, retry->first), "", 0);
     }
-    begin_atomic(s, 3, 0);
+    begin_atomic_for(s, job, 3, 0);
+    put_members(s, job);
     if (job->previous)
         batch_set(&s->batch, record_key('k', job->id, 0), "", 0);
     batch_set(&s->batch, record_key('j', job->id, 0), "", 0);

@@ -216,11 +216,15 @@ struct sched_job *job_add(struct sched *s, uint64_t id, struct sched_version *ve
 {
     ASSERT(s->job_count < SCHED_QUEUE_MAX + SCHED_HISTORY_MAX && !sched_find(s, id));
     struct sched_owner *owner = version ? owner_get(s, cluster_user(version->spec.classes)) : NULL;
-    struct sched_job *job = owner ? state_allocate(s, sizeof *job) : NULL;
+    const bool has_members = version && sched_has_members(&version->spec);
+    const size_t bytes = sizeof(struct sched_job) + (has_members ? sizeof(struct sched_members) : 0);
+    struct sched_job *job = owner ? state_allocate(s, bytes) : NULL;
     if (!job) {
         version_free(s, version);
         return NULL;
     }
+    if (has_members)
+        job->members = (struct sched_members *)(job + 1);
     job->id = id;
     job->owner = owner;
     job->has_own_specs = version->runs;

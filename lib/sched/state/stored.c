@@ -62,6 +62,16 @@ bool record_counters_read(const void *value, uint32_t bytes, struct sched_job *j
            job->next_rank <= job->count && (uint64_t)job->succeeded + job->failed <= job->next_rank;
 }
 
+bool record_members_read(const void *value, uint32_t bytes, struct sched_members *m)
+{
+    struct wire_reader r = wire_reader(value, bytes);
+    const uint32_t version = wire_get_u8(&r);
+    MEMBERS_FIELDS(GET)
+    if (version != RECORD_VERSION || !wire_done(&r))
+        return false;
+    return m->phase <= MEMBERS_RUNNING && m->fate <= FATE_REQUEUED;
+}
+
 bool record_task_read(const void *value, uint32_t bytes, struct sched_task *task)
 {
     struct wire_reader r = wire_reader(value, bytes);

@@ -12,6 +12,7 @@
  *     m/NUMBER.USER from LEVEL_MAIL on: a notice that waits to be mailed; see mail_queue.c
  *     n/NODE      a node's size and labels
  *     p/NUMBER    from LEVEL_RECOVERY on: a partition; see partitions.c
+ *     q/ID        from LEVEL_MEMBERS on: what the members of an unfinished job have together; see members.c
  *     r/ID.RANK   a bit for each rank from RANK on that `job retry` has queued
  *     s/ID        a job's counters
  *     t/ID.RANK   a task
@@ -50,6 +51,7 @@
 #define ROW_BYTES      114u /* a job's counters */
 #define TASK_BYTES     58u
 #define MOVE_BYTES     74u /* that versions 3, 4 and 6 add to a task */
+#define MEMBERS_BYTES  95u
 #define RETRY_BYTES    (1u + JOB_RETRY_RANKS / 8)
 #define NODE_BYTES     (17u + JOB_LABELS_MAX)
 
@@ -105,6 +107,23 @@ _Static_assert(JOB_SPEC_MAX + ROW_BYTES + HEAD_BYTES + 3 * SCHED_RECORD_BYTES <=
     FIELD(64, task->move->reached[REACH_CLIENT])                                                                       \
     FIELD(64, task->move->reached[REACH_STATE])                                                                        \
     FIELD(64, task->move->reached[REACH_WORK]) FIELD(64, task->move->reached[REACH_UNJOURNALED])
+#define MEMBERS_FIELDS(FIELD)                                                                                          \
+    FIELD(64, m->move.row.checkpoint)                                                                                  \
+    FIELD(64, m->move.row.previous)                                                                                    \
+    FIELD(64, m->move.row.saved_s)                                                                                     \
+    FIELD(64, m->move.reached[REACH_CLIENT])                                                                           \
+    FIELD(64, m->move.reached[REACH_STATE])                                                                            \
+    FIELD(64, m->move.reached[REACH_WORK])                                                                             \
+    FIELD(64, m->move.reached[REACH_UNJOURNALED])                                                                      \
+    FIELD(64, m->journal)                                                                                              \
+    FIELD(32, m->move.row.moves)                                                                                       \
+    FIELD(32, m->move.row.checkpoints)                                                                                 \
+    FIELD(32, m->placement)                                                                                            \
+    FIELD(32, m->cuts)                                                                                                 \
+    FIELD(32, m->culprit)                                                                                              \
+    FIELD(32, m->code)                                                                                                 \
+    FIELD(8, m->move.row.exact)                                                                                        \
+    FIELD(8, m->phase) FIELD(8, m->fate) FIELD(8, m->cause) FIELD(8, m->keeps_attempt) FIELD(8, m->goes_back)
 #define TASK_FIELDS_5(FIELD) FIELD(64, task->usage.started_ms)
 #define TASK_FIELDS_6(FIELD) FIELD(8, target_high)
 #define NODE_FIELDS(FIELD)   FIELD(64, row->memory_bytes) FIELD(32, row->millicores) FIELD(32, row->slots)
@@ -126,8 +145,9 @@ bool node_list_forget_removed(const struct sched *s, struct sched_node_list *lis
 struct sched_record record_key(char kind, uint64_t id, uint32_t rank);
 /* The kind of a key that record_key() can make; else 0. */
 char record_key_read(const char *key, uint64_t *id_out, uint32_t *rank_out);
-/* Both set only the stored fields. False: the value is malformed, and those fields are undefined. */
+/* All set only the stored fields. False: the value is malformed, and those fields are undefined. */
 bool record_counters_read(const void *value, uint32_t bytes, struct sched_job *job);
+bool record_members_read(const void *value, uint32_t bytes, struct sched_members *m);
 bool record_task_read(const void *value, uint32_t bytes, struct sched_task *task);
 
 /* parts.c. The first two begin and end version->large. */

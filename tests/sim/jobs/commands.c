@@ -70,7 +70,7 @@ static void scheduler_retry(struct sched_job *job)
         return;
     model->was_retried = true;
     for (uint32_t rank = 0; rank < job->next_rank; rank++)
-        if (bits[rank / 8] >> rank % 8 & 1)
+        if (job->members || bits[rank / 8] >> rank % 8 & 1)
             forfeit(job, rank);
 }
 
@@ -233,6 +233,7 @@ static void moves_step(struct sched_job *unused)
 #define scheduler_sync scheduler_news
 #define moves_direct   moves_step
 #define moves_reach    moves_step
+#define moves_barrier  moves_step
 
 /* ---- messages that change no job ---- */
 

@@ -44,7 +44,7 @@ struct model_job {
 };
 
 /* main.c */
-extern bool has_faults;
+extern bool has_faults, favours_members;
 uint32_t draw(uint32_t bound);
 void trace(const char *format, ...) __attribute__((format(printf, 1, 2)));
 _Noreturn void violated(const char *format, ...) __attribute__((format(printf, 1, 2)));
@@ -69,8 +69,24 @@ uint32_t draw_node(void);
 bool node_is_idle(uint32_t node);
 void node_synchronize(uint32_t node);
 void node_work(uint32_t node);
+void node_work_on_members(uint32_t node);
 void node_lose(uint32_t node);
 void node_boot(uint32_t node);
+
+/* members.c. member_work() returns the cause with which the member ends, or EXIT_RUNNING. */
+extern struct member_counts {
+    uint64_t checkpoints, restores, undos, spoiled;
+} member_counts; /* of all seeds */
+void members_reset(void);
+void member_accept(const struct task_row *row, const struct sched_spec *spec);
+void member_wake(const struct task_row *row);
+uint32_t member_work(const struct task_row *row, const struct program *program, bool *runs_out, uint32_t *code_out);
+void member_note_end(const struct task_row *row, uint32_t cause);
+void members_deliver_late_report(void);
+void check_members(const struct sched_job *job);
+
+/* large_cut.c */
+void run_large_cut(uint32_t members);
 
 /* plans.c */
 void plans_reset(void);

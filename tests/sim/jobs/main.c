@@ -15,9 +15,9 @@
 /* Free space changes, so the scheduler admits an MPI job that must wait for more. This is 1G for each task slot. */
 #define CALM_SCRATCH_MIB (16u << 10)
 
-bool has_faults;
+bool has_faults, favours_members;
 static bool is_traced;
-static uint32_t node_count; /* of --nodes */
+static uint32_t node_count, member_count; /* of --nodes and --members */
 static uint64_t seed = 1, passed, random_state;
 
 uint32_t draw(uint32_t bound)
@@ -52,6 +52,8 @@ void violated(const char *format, ...)
            seed);
     if (node_count)
         printf(" --nodes %u", node_count);
+    if (member_count)
+        printf(" --members %u", member_count);
     putchar('\n');
     printf("%" PRIu64 " passed, 1 failed\n", passed);
     exit(NOT_CORRECT);
@@ -101,9 +103,25 @@ static void disturb(void)
     settle();
 }
 
+/* Members need many steps for each checkpoint. */
+static void hurry_members(void)
+{
+    for (uint32_t steps = draw(12); steps; steps--) {
+        const uint32_t what = draw(16);
+        if (what == 0)
+            members_deliver_late_report();
+        else if (what < 3)
+            node_synchronize(draw_node());
+        else
+            node_work_on_members(draw_node());
+    }
+}
+
 static void step(void)
 {
     const uint32_t what = draw(20);
+    if (favours_members)
+        hurry_members();
     if (what == 0)
         disturb();
     else if (what == 1)
@@ -175,9 +193,15 @@ static void run_seed(void)
 {
     random_state = seed * 0x9e3779b97f4a7c15ull;
     s->now_ms = 0;
+    if (member_count) {
+        run_large_cut(member_count);
+        return;
+    }
     world_with_history();
     s->level = draw(4) || node_count > NODES_MAX ? TABLES_LEVEL_NOW : LEVEL_RECOVERY;
+    favours_members = s->level >= LEVEL_MEMBERS && draw(3) == 0;
     rules_reset();
+    members_reset();
     nodes_reset(node_count, seed);
     plans_reset();
     wait_ms(1);
@@ -214,15 +238,22 @@ int main(int argc, char **argv)
             seed = strtoull(argv[i], NULL, 10);
         if (strcmp(argv[i - 1], "--nodes") == 0)
             node_count = (uint32_t)strtoul(argv[i], NULL, 10);
+        if (strcmp(argv[i - 1], "--members") == 0)
+            member_count = (uint32_t)strtoul(argv[i], NULL, 10);
         if (strcmp(argv[i - 1], "--seeds") == 0)
             seeds = strtoull(argv[i], NULL, 10);
     }
     CHECK(!node_count || (node_count >= NODES && node_count <= CLUSTER_NODES_MAX));
+    CHECK(!member_count || (member_count >= NODES && member_count <= CLUSTER_NODES_MAX));
     mallopt(M_MMAP_THRESHOLD, HEAP_KEPT_BYTES); /* each new scheduler allocates its arrays by node */
     mallopt(M_TRIM_THRESHOLD, HEAP_KEPT_BYTES);
     sigaction(SIGABRT, &(struct sigaction){.sa_handler = name_seed}, NULL);
     for (; passed < seeds; passed++, seed++)
         run_seed();
+    if (!member_count)
+        printf("members: %" PRIu64 " checkpoints, %" PRIu64 " restores, %" PRIu64 " undos, %" PRIu64
+               " results spoiled by a loss\n",
+               member_counts.checkpoints, member_counts.restores, member_counts.undos, member_counts.spoiled);
     printf("%" PRIu64 " passed, 0 failed\n", passed);
     return 0;
 }

@@ -8,7 +8,7 @@ struct task {
     struct task_row row, arrival; /* `arrival.node` is 0 unless it is being sent */
     struct program program;
     uint64_t limit_ms;
-    bool is_movable, has_journal, is_service, runs;
+    bool is_movable, has_journal, is_service, is_member, runs;
     uint32_t cause, code; /* once it has ended */
 };
 
@@ -113,13 +113,18 @@ static struct task *accept(const struct task_row *row)
                               .limit_ms = spec->timeout_ms,
                               .is_movable = spec->movable,
                               .has_journal = spec->checkpoint_ms,
-                              .is_service = spec->restart == JOB_RESTART_ALWAYS};
+                              .is_service = spec->restart == JOB_RESTART_ALWAYS,
+                              .is_member = sched_has_members(spec)};
+        if (task->is_member)
+            member_accept(row, spec);
         if (!row->stop)
             check_dependencies(row, spec);
     }
     if (row->flags & TASK_AMENDED || row->version != task->row.version)
         task->limit_ms = sched_rank_spec(&job->spec, row->rank).timeout_ms;
     task->row = *row;
+    if (task->is_member)
+        member_wake(row);
     return task;
 }
 
@@ -280,12 +285,25 @@ static void run(struct task *task)
     }
 }
 
+void node_work_on_members(uint32_t n)
+{
+    for (struct task *task = nodes[n].tasks; task < nodes[n].tasks + nodes[n].count; task++) {
+        uint32_t code = 0;
+        if (!task->is_member || task->cause)
+            continue;
+        const uint32_t cause = member_work(&task->row, &task->program, &task->runs, &code);
+        if (cause)
+            end(task, cause, code);
+    }
+}
+
 void node_work(uint32_t n)
 {
     struct node *node = &nodes[n];
+    node_work_on_members(n);
     for (uint32_t i = node->count; i--;) {
         struct task *task = &node->tasks[i];
-        if (task->cause || (task->runs && task->row.flags & TASK_FROZEN && !task->row.stop))
+        if (task->cause || task->is_member || (task->runs && task->row.flags & TASK_FROZEN && !task->row.stop))
             continue;
         if (!task->runs)
             start(task);

@@ -116,6 +116,11 @@ static const char *const kinds[] = {
     "count;priority=5;mem=90M",
 };
 
+static const char *const kinds_with_members[] = {
+    "nodes=2;checkpoint=1s",           "nodes=2;checkpoint=1s;restart=on-failure;mem", "nodes=3;checkpoint=1s",
+    "nodes=3;checkpoint;cpu;priority", "nodes=2;movable=yes;mem;rerun-lost",           "nodes=1;checkpoint=1s;timeout",
+};
+
 /* Drawn more often than the rest. */
 static const char *const common_updates[] = {"priority", "timeout", "mem",       "cpu", "command",
                                              "node",     "begin",   "max-fails", "port"};
@@ -188,7 +193,10 @@ const struct sched_spec *draw_submission(void)
 {
     char text[64], *rest = text;
     _Static_assert(COUNT(keys) == COUNT(samples), "each option has values");
-    snprintf(text, sizeof text, "%s", kinds[draw(COUNT(kinds))]);
+    if (favours_members && draw(3))
+        snprintf(text, sizeof text, "%s", kinds_with_members[draw(COUNT(kinds_with_members))]);
+    else
+        snprintf(text, sizeof text, "%s", kinds[draw(COUNT(kinds))]);
     begin_draft();
     draft.spec.classes = draw(2) ? CLASS_ADMIN : OWNER_ACCOUNT_FIRST << ACCOUNT_SHIFT;
     for (char *value = strsep(&rest, ";"); value; value = strsep(&rest, ";")) {

@@ -8,7 +8,7 @@
  *
  * main.c checks that saved tasks continue and that every job ends. nodes.c checks reservations and time limits.
  * queueing.c has the rules for the settings of single ranks, deadlines and partitions, and plans.c those for
- * licenses and maintenance windows. */
+ * licenses and maintenance windows. members.c has those for jobs whose tasks are saved together. */
 #include "job_model.h"
 
 #include <sched/container.h>
@@ -60,6 +60,10 @@ void note_end(const struct task_row *row, uint32_t cause, uint32_t code)
     CHECK(row->allocation < ALLOCATIONS_MAX);
     model_of(row->job)->attempts[row->allocation].is_due =
         s->level >= LEVEL_KEPT_ATTEMPTS && job->count <= SCHED_SMALL_JOB;
+    if (job->members) {
+        member_note_end(row, cause);
+        return;
+    }
     if (is_lost ? rank->checkpoint != 0 : cause != EXIT_EXITED)
         return;
     rank->checkpoint = 0;
@@ -283,6 +287,8 @@ void check_state(void)
         for (const struct sched_task *task = job->tasks; task; task = task->next)
             if (is_allocated(&task->row))
                 note_policy(job, task);
+        if (job->members)
+            check_members(job);
         if (job->spec.movable)
             check_checkpoints(job, model);
         note_ranks(job, model);

@@ -1,5 +1,6 @@
 # The model of job commands: tests/sim/jobs with the same lib/sched as Shoal runs.
 #   make sim-jobs [SEEDS=N] [SEED=FIRST];  $(JOBS_SIM) --seed S --trace replays one; --nodes N uses nodes 1 to N
+#                                          --members N saves and restores one job on N nodes instead
 #   make mutants-jobs [ONLY=PART]          it must find every mutant of tests/sim/jobs/mutants
 JOBS_SIM := $(BUILD)/sim/jobs
 JOBS_SIM_OWN := $(wildcard tests/sim/jobs/*.c) tests/host/sched/world.c
@@ -20,7 +21,7 @@ lint-needs: $(JOBS_SIM_TABLES)
 $(JOBS_SIM): $(JOBS_SIM_SOURCES:%.c=$(BUILD)/sim/%.o)
 	@$(CLANG) $^ -o $@
 -include $(JOBS_SIM_OWN:%.c=$(BUILD)/sim/%.d)
-SIM_TESTS += $(JOBS_SIM),--seeds,1000
+SIM_TESTS += $(JOBS_SIM),--seeds,1000 $(JOBS_SIM),--members,1000,--seeds,3
 LONG_TESTS_jobs += $(JOBS_SIM),--seed,1001,--seeds,10000 $(JOBS_SIM),--nodes,1000,--seeds,50
 
 .PHONY: sim-jobs mutants-jobs

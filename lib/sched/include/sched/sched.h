@@ -5,6 +5,7 @@
  * changes and publishes nothing before that has succeeded. After an error it calls sched_clear() and loads again. */
 #pragma once
 
+#include <abi/barriers.h>
 #include <abi/job_plans.h>
 #include <abi/loss.h>
 #include <abi/move.h>
@@ -85,6 +86,56 @@ struct sched_move {
     uint32_t tries;                     /* not stored: restores that have failed in a row */
     struct sched_protection protection; /* not stored */
     struct sched_arrival arrival;       /* not stored */
+    /* Of a member, and not stored: */
+    uint32_t next_node; /* during a placement */
+    uint8_t barrier;    /* the last at which it has arrived */
+    bool has_to_leave;  /* its node is about to shut down */
+};
+
+enum members_phase { MEMBERS_WAITING, MEMBERS_STARTING, MEMBERS_RUNNING };
+
+/* How a placement of members ends. Stored, and in rising gravity. */
+enum members_fate {
+    FATE_OPEN,
+    FATE_WITHDRAWN, /* they have left, or have not run */
+    FATE_NOT_RESTORED,
+    FATE_SUCCEEDED,
+    FATE_FAILED,
+    FATE_LOST,
+    FATE_UNRESTORABLE,
+    FATE_REQUEUED
+};
+
+/* See cuts.c. */
+struct sched_cut {
+    uint64_t number; /* 0: none is open */
+    bool leaves, force;
+};
+
+struct sched_cut_timing {
+    uint64_t due_ms, leave_ms; /* of the next periodic cut, and of the next try to leave */
+    uint64_t wanted_ms;        /* during a pass */
+    uint32_t repeats, skips, refusals;
+    bool is_refused;
+};
+
+/* What the members of a job have together; see members.c. */
+struct sched_members {
+    struct sched_move move;   /* only the checkpoints, `reached` and `tries` */
+    uint64_t journal;         /* under which they run */
+    uint32_t placement, cuts; /* member 0's allocation, and the cuts that it has had */
+    uint32_t culprit, code;   /* with `cause`: the rank and the end that have decided the fate */
+    uint8_t phase, fate, cause;
+    bool keeps_attempt; /* the next placement begins no new one */
+    bool goes_back;     /* the journal has changes that they would make again */
+    /* Not stored: */
+    struct sched_cut cut;
+    struct sched_cut_timing timing;
+    uint32_t arrived[BARRIERS];
+    uint64_t checksum;
+    uint8_t trouble; /* which the rank `troubled` has reported, until the next pass */
+    uint32_t troubled;
+    char trouble_reason[MOVE_REASON_MAX + 1];
 };
 
 /* task_news.output_waits has this bit. If the task has ended in a failure, its status as a shell gives it follows. */
@@ -291,6 +342,7 @@ struct sched_job {
     bool archived, retried;
     bool suspended, force; /* of a movable job; `force` as in struct move_row */
     struct sched_tally tally;
+    struct sched_members *members; /* NULL unless sched_has_members() */
     /* Not stored: */
     uint32_t allocated, waiting, ended; /* its rows */
     uint64_t awaits;                    /* id of an unfinished dependency */
@@ -489,6 +541,11 @@ err_t sched_reach(struct sched *s, uint32_t node, uint64_t fence, uint64_t job, 
                   uint32_t kinds, uint32_t *since_out);
 /* E_CONFLICT: the task is not, or no longer, the reporting node's. */
 err_t sched_direct_step(struct sched *s, const struct direct_report *report, struct direct_answer *answer_out);
+/* True: the host has to plan before it answers any member. */
+bool sched_barrier_report(struct sched *s, const struct barrier_report *report);
+/* E_CONFLICT: the allocation has ended. With VERDICT_WAITING, the host asks again after each pass. */
+err_t sched_barrier_answer(const struct sched *s, const struct barrier_report *report,
+                           struct barrier_answer *answer_out);
 
 void sched_move(struct sched *s, struct sched_job *job, uint32_t rank, uint32_t node, bool force,
                 char refusal_out[JOB_TEXT_MAX + 1]);

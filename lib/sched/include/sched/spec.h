@@ -192,7 +192,7 @@ struct sched_spec {
 /* Whether its tasks are *members*: each holds one of its nodes, and all are saved together and go back together. */
 static inline bool sched_has_members(const struct sched_spec *spec)
 {
-    return spec->allocation && spec->movable;
+    return spec->allocation && spec->mpi && spec->movable;
 }
 
 /* 0: it has none. */

@@ -192,9 +192,12 @@ const char *control_task_why_text(const struct task_row *task, char text[CONTROL
                                         "the rank was stopped",
                                         "replaced by another task",
                                         "another rank has failed",
-                                        "requeued"};
+                                        "requeued",
+                                        "goes back with the other ranks"};
     uint32_t used = 0;
-    if (task->state != TASK_ENDED && task->stop && task->stop <= TASK_STOP_REQUEUE)
+    if (task->state == TASK_WAITING && task->flags & TASK_LEAVING)
+        return "has ended, and waits for the other ranks";
+    if (task->state != TASK_ENDED && task->stop && task->stop <= TASK_STOP_ROLLBACK)
         return stops[task->stop];
     if (task->state == TASK_WAITING && !task->node)
         return "has not started";

@@ -121,14 +121,17 @@ err_t change_end(void)
     if (err || sched->finishes != finishes_told)
         waiters_check(false);
     finishes_told = sched->finishes;
+    barriers_answer(err != E_OK, false);
     set_timer();
     return err;
 }
 
 static void on_notified(struct server *s, uint64_t events)
 {
-    if (events & NOTIFY_REPLY_CANCELLED)
+    if (events & NOTIFY_REPLY_CANCELLED) {
         waiters_check(true);
+        barriers_answer(false, true);
+    }
     if (!(events & (SCHEDULER_REGISTRATIONS | SCHEDULER_TIMER | SCHEDULER_HALTS | SCHEDULER_HISTORY)))
         return;
     change_begin();

@@ -103,4 +103,5 @@ const struct moves_server moves_handlers = {.step = handle_step,
                                             .suspend = handle_suspend,
                                             .rows = handle_rows,
                                             .reach = handle_reach,
+                                            .barrier = handle_barrier,
                                             .overdue = handle_overdue};

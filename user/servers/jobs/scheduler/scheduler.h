@@ -34,6 +34,11 @@ err_t handle_announcement(struct request *r, const struct scheduler_announcement
                           struct scheduler_announcement_out *out);
 void listeners_tell(const struct node_set *nodes);
 
+/* barriers.c */
+err_t handle_barrier(struct request *r, const struct moves_barrier_in *in, struct moves_barrier_out *out);
+/* Outside a change. After a reload, which forgets their reports, all members have to ask again. */
+void barriers_answer(bool is_reloaded, bool some_cancelled);
+
 /* tables.c: all block, for as long as there is no quorum. */
 err_t tables_commit(void *fence, const struct sched_record *records, uint32_t count);
 /* Visits the records with a prefix in key order. */
