@@ -37,8 +37,8 @@ SIM_TESTS += $(FS_SIM),--seeds,93 $(FS_FIXTURES:%=$(FS_SIM),--fixture,%) $(FS_SI
 SIM_TESTS += $(FS_SIM),--scenario,shared-flocks,--seeds,2
 LONG_TESTS_simulators += $(FS_SIM),--scenario,thousand-flocks,--seeds,1
 SIM_TESTS += $(FS_SANITIZED),--seeds,4 $(FS_SIM),--scenario,mixed,--seeds,36
-SIM_TESTS += $(FS_SIM),--scenario,bad-links,--seeds,20 $(FS_SIM),--scenario,laggards,--seeds,20
-FS_SEEDS_OF_THREE_NODES := 800434 800919 801015 830174 830520 831128 841614 900810 901270 901435
+SIM_TESTS += $(FS_SIM),--scenario,bad-links,--seeds,20 $(FS_SIM),--scenario,laggards,--seeds,20 $(FS_SIM),--scenario,laggards,--nodes,3,--seed,5400
+FS_SEEDS_OF_THREE_NODES := 800434 800919 801015 830174 830520 831128 831195 841614 900810 901270 901435 910325 911980
 SIM_TESTS += $(FS_SIM),--nodes,10,--seeds,5 $(FS_SIM),--nodes,10,--seed,700023 $(foreach seed,$(FS_SEEDS_OF_THREE_NODES),$(FS_SIM),--nodes,3,--seed,$(seed))
 SIM_TESTS += $(foreach name,many-writers many-writers-on-a-small-node many-writers-on-small-disks,$(FS_SIM),--scenario,$(name))
 SIM_TESTS += $(foreach name,terms values relays full-roster clients crowd-of-readers crowd-on-slow-disks crowd-on-slow-network,$(FS_SIM),--scenario,$(name),--seeds,2)

@@ -22,8 +22,10 @@ static bool probe(struct fs *fs, const struct call *call, uint64_t id, uint64_t 
     struct call probe;
     rpc_start(fs, &probe, call->answered, call->node, header, NULL);
     const bool was_pending = call->pending;
-    while (probe.pending && call->pending == was_pending && host_now() < deadline)
-        host_wait(call->answered, deadline);
+    while (probe.pending && call->pending == was_pending && host_now() < deadline) {
+        rpc_ping(fs, call->node); /* or a slow probe would look like a silence */
+        host_wait(call->answered, smaller(deadline, host_now() + HEDGE_DELAY));
+    }
     rpc_end(fs, &probe);
     fs_peer(fs, call->node)->has_failed_probe |= probe.err == E_IO;
     return probe.err == E_OK || call->err == E_OK;

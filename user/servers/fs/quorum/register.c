@@ -48,6 +48,7 @@ struct proposal {
     struct versioning versioning;
     bool unused_id, has_missed_cut;
     bool was_outbid;          /* by a ballot or an epoch, in its last phase, among a quorum that answers */
+    bool was_rejected;        /* the same by any replica. The phase may then have ended before a slow one answered */
     bool follows;             /* another one in its batch */
     bool is_applied;          /* a later value has shown that the new one was chosen */
     uint32_t sent;            /* accepts of the new value whose outcome is unknown */
@@ -149,6 +150,7 @@ static void end_phase(struct proposal *p)
     const struct fanout *f = &p->requests;
     const uint32_t granted = fanout_with(f, E_OK),
                    rejected = fanout_with(f, E_CONFLICT) | fanout_with(f, E_STALE_FENCE);
+    p->was_rejected = rejected != 0;
     p->was_outbid = rejected && !paxos_is_quorum(f->placement.config, granted) &&
                     paxos_is_quorum(f->placement.config, granted | rejected | fanout_expected(f));
     fanout_end(&p->requests);
@@ -262,8 +264,10 @@ static err_t finish_prepare(struct proposal *p)
         err = E_CORRUPT;
     struct buffer *reply = err ? NULL : buffer_hold(f->calls[voter_to_follow(f, votes)].reply);
     end_phase(p);
-    if (!err)
+    if (!err) {
+        p->claim.lacks_quorum = false;
         err = propose_on(p, p->ballot, slice_from(buffer_slice(reply), sizeof(struct paxos_acceptor)));
+    }
     buffer_drop(reply);
     return err;
 }
@@ -430,8 +434,10 @@ static bool await_next_attempt(struct proposal *batch, size_t count, struct retr
 {
     bool is_contended = true;
     for (struct proposal *p = batch; p < batch + count; p++) {
-        p->claim.lacks_quorum = p->err == E_AGAIN && !p->was_outbid;
-        is_contended &= !p->claim.lacks_quorum;
+        const bool has_quorum = p->err != E_AGAIN || p->was_outbid;
+        if (has_quorum || !p->was_rejected)
+            p->claim.lacks_quorum = !has_quorum;
+        is_contended &= has_quorum;
     }
     if (is_contended && count == 1 && !batch->sent && !queues_has_others(batch->fs, places)) {
         unclaim_all(batch->fs, batch, count); /* the server at the front may need the claim, or the promise */

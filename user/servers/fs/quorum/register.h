@@ -123,7 +123,7 @@ err_t register_learn(struct fs *fs, uint64_t id, struct paxos_ballot ballot, str
 void register_keep(struct fs *fs, uint64_t id);
 void register_keep_leased(struct fs *fs, uint64_t id);  /* the same, until it changes */
 bool register_is_claimed(struct fs *fs, uint64_t id);   /* this server is proposing for it */
-bool register_lacks_quorum(struct fs *fs, uint64_t id); /* and its last attempt has found none */
+bool register_lacks_quorum(struct fs *fs, uint64_t id); /* and its last attempt that could tell found none */
 
 err_t register_read(struct fs *fs, uint64_t id, struct value **value);
 /* Also makes sure that no change from before the epoch takes effect later. */

@@ -230,14 +230,14 @@ static err_t await_commit(struct fs *fs, uint64_t id, struct call *recall, uint6
         const bool is_cut_off = verdict != SERVER_WORKS && (!recall->pending || rpc_is_silent(fs, node));
         if (verdict != SERVER_WORKS && fs_has_level(fs, LEVEL_WRITE_TERMS) && has_lost_lease(fs, node))
             return recall->err;
-        if (!recall->err || (is_cut_off && ask_around(fs, id, node, 0)))
-            return E_OK;
         const uint64_t last_write_at = smaller(heard_at, fs_peer(fs, node)->suspected_since + PERMIT_TIME);
-        if (verdict == SERVER_LOST && host_now() >= last_write_at + SILENCE) {
+        if (recall->err && verdict == SERVER_LOST && host_now() >= last_write_at + SILENCE) {
             if (!is_cut_off || !ask_around(fs, id, node, RECALL_PROBE))
                 return recall->err;
             verdict = SERVER_WORKS;
         }
+        if (!recall->err || (is_cut_off && ask_around(fs, id, node, 0)))
+            return E_OK;
         if (verdict == SERVER_WORKS && rpc_is_slow(fs, node, id))
             resolve_intent(fs, id);
         if (verdict == SERVER_WORKS)
