@@ -155,9 +155,11 @@ uint64_t file_size(const struct file *file, const struct inode *committed)
     return larger(committed->fields.bytes + file->appended.bytes, file->end);
 }
 
-/* One conflict shows no rival, since the inode may have been old. After the second, the change queues. */
+/* One conflict shows no rival, since the inode may have been old. After the second, the change queues. A chunk of a
+ * current inode that a majority lacks is awaited, since the silent replica may have it. */
 static err_t repeat(struct file *file, err_t (*attempt)(struct file *, void *), void *context)
 {
+    const uint64_t chunks_awaited_until = host_now() + PATIENCE;
     for (struct retry retry = WHILE_CONFLICTS;;) {
         const uint64_t began_at = host_now();
         if (file->mutex.has_failed)
@@ -172,6 +174,8 @@ static err_t repeat(struct file *file, err_t (*attempt)(struct file *, void *), 
             retry.attempts = 0; /* a pause at the front would delay the others */
         (void)retry_again(&retry);
         TRY(file_refresh(file));
+        if (err == E_NOT_FOUND && host_now() < chunks_awaited_until)
+            continue;
         if (err != E_CONFLICT && version == file->inode.value->history.version)
             return err == E_NOT_FOUND ? E_IO : err;
     }

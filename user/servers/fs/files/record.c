@@ -428,21 +428,25 @@ static err_t replace_intents(struct fs *fs, struct value *const *intents, size_t
     return err;
 }
 
-/* Whether a failed transaction can no longer commit. A swap that found a disk full may still take effect, unlike one
- * that conflicted, and an undecided one may have. Since the server will report no success, it may then delete the
- * record in any state before the commit. A reader may have done so already. */
-static bool ensure_abort(struct fs *fs, const struct value *record, err_t err)
+/* What becomes of a transaction whose swaps have given `err`. PENDING: that is not known. A swap that found a disk full
+ * may still take effect, unlike one that conflicted, and an undecided one may have. So the server tries to delete the
+ * record in any state before the commit. A reader may have done so already, or may have committed it by rule 6. */
+static enum state force_outcome(struct fs *fs, const struct value *record, err_t err)
 {
     struct value *now;
+    if (!err)
+        return COMMITTED;
     if (err != E_FULL && err != E_UNKNOWN)
-        return err == E_CONFLICT;
+        return err == E_CONFLICT ? DELETED : PENDING;
     if (register_swap(fs, record, NO_BYTES, HOUSEKEEPING, NULL) == E_OK)
-        return true;
+        return DELETED;
     if (register_read(fs, record->id, &now) != E_OK)
-        return false;
-    const bool was_deleted = state_of(now) == DELETED && now->history.version == record->history.version + 1;
+        return PENDING;
+    enum state state = state_of(now);
+    if (state == STAGED || (state == DELETED && now->history.version != record->history.version + 1))
+        state = PENDING;
     value_drop(now);
-    return was_deleted;
+    return state;
 }
 
 err_t records_swap(struct fs *fs, struct slice writes, struct conditions conditions)
@@ -464,8 +468,9 @@ err_t records_swap(struct fs *fs, struct slice writes, struct conditions conditi
     conditions.cut = roster_cut(fs->roster);
     struct value **written = allocate((count + 1) * sizeof(struct value *));
     const err_t err = write_transaction(fs, writes, conditions, record, stages ? STAGED : COMMITTED, written);
-    const bool aborted = ensure_abort(fs, written[count] ? written[count] : record, err);
-    if (!err)
+    const enum state outcome = force_outcome(fs, written[count] ? written[count] : record, err);
+    const bool aborted = outcome == DELETED;
+    if (outcome == COMMITTED)
         reaper_add(fs, (struct garbage){GARBAGE_TRANSACTION, record->id, 0});
     else if (aborted && replace_intents(fs, written, count, false) == E_OK)
         reaper_add(fs, (struct garbage){GARBAGE_REGISTER, record->id, 0});
@@ -480,6 +485,8 @@ err_t records_swap(struct fs *fs, struct slice writes, struct conditions conditi
     }
     value_drop(record);
     release(written);
+    if (outcome == COMMITTED)
+        return E_OK;
     if (err == E_UNKNOWN)
         return aborted ? E_CONFLICT : E_IO;
     return err;

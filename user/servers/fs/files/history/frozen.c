@@ -65,6 +65,16 @@ static err_t read_final(struct fs *fs, uint32_t snapshot, uint64_t id, struct va
     return record_read(fs, id, now);
 }
 
+/* If a majority lacks it, the silent replica may still have it. */
+static err_t await_version(struct fs *fs, uint32_t snapshot, uint64_t chunk, struct value **value)
+{
+    struct retry retry = retry_for(PATIENCE);
+    err_t err = version_read(fs, chunk, value);
+    while (err == E_NOT_FOUND && roster_snapshot(fs->roster, snapshot) && retry_again(&retry))
+        err = version_read(fs, chunk, value);
+    return err == E_NOT_FOUND ? E_IO : err;
+}
+
 static err_t read_as_of(struct fs *fs, uint32_t snapshot, uint64_t id, struct value **value)
 {
     struct value *now;
@@ -78,10 +88,9 @@ static err_t read_as_of(struct fs *fs, uint32_t snapshot, uint64_t id, struct va
     if (!chunk)
         *value = value_of_bytes(now->birth_epoch < snapshot ? now->payload : NO_BYTES);
     value_drop(now);
-    err_t err = E_OK;
     if (chunk)
-        err = version_read(fs, chunk, value);
-    return err == E_NOT_FOUND ? E_IO : err;
+        return await_version(fs, snapshot, chunk, value);
+    return E_OK;
 }
 
 err_t frozen_read(struct fs *fs, uint32_t snapshot, uint64_t id, struct value **value)
