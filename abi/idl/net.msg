@@ -79,3 +79,19 @@ op renew_cluster_address 52 "For the admin role: go on answering for less than a
 
 op drop_cluster_address 53 "For the admin role: reset the connections to the cluster address, and close the lock's handle"
   fail E_ACCESS
+
+op join 60 "For the admin role: the task is a member of a job, until `membership` is closed or the task joins again. `identity` is a struct member_identity. `nodes` has the IPv4 address of each member's node, in network byte order"
+  in  u64 task
+  in  bytes secret[16]
+  in  bytes nodes[256]
+  in  bytes identity[2592]
+  out handle membership
+  fail E_ACCESS, E_INVALID, E_FULL
+
+op reconnect 61 "On a membership, once all members are restored: their streams connect again, in the background"
+  fail E_NOT_FOUND
+
+op member 62 "The struct member_identity of the caller. The admin role may name a task instead of 0"
+  in  u64 task
+  out bytes identity[2592]
+  fail E_NOT_FOUND, E_ACCESS

@@ -31,19 +31,19 @@ static uint64_t armed_ns = UINT64_MAX; /* when the Notification's timer will fir
 static err_t handle_socket(struct request *r, const struct net_socket_in *in, struct net_socket_out *out)
 {
     out->socket_give = true;
-    return sockets_create_original(r->badge, in->kind, &out->socket);
+    return sockets_create_original(r, in->kind, &out->socket);
 }
 
 static err_t handle_open(struct request *r, const struct net_open_in *in, struct net_open_out *out)
 {
     out->socket_give = true;
-    return sockets_create(r->badge, in->family, in->type, &out->socket);
+    return sockets_create(r, in->family, in->type, &out->socket);
 }
 
 static err_t handle_pair(struct request *r, const struct net_pair_in *in, struct net_pair_out *out)
 {
     out->first_give = out->second_give = true;
-    return sockets_create_pair(r->badge, in->type, &out->first, &out->second);
+    return sockets_create_pair(r, in->type, &out->first, &out->second);
 }
 
 static err_t handle_ipv6_addresses(struct request *r, const struct net_ipv6_addresses_in *in,
@@ -51,7 +51,8 @@ static err_t handle_ipv6_addresses(struct request *r, const struct net_ipv6_addr
 {
     static uint8_t addresses[LWIP_IPV6_NUM_ADDRESSES][16];
     uint32_t count = 0;
-    for (int i = 0; i < LWIP_IPV6_NUM_ADDRESSES; i++)
+    const int shown = member_of_caller(r) ? 0 : LWIP_IPV6_NUM_ADDRESSES;
+    for (int i = 0; i < shown; i++)
         if (ip6_addr_isvalid(netif_ip6_addr_state(&net.netif, i)))
             memcpy(addresses[count++], netif_ip6_addr(&net.netif, i)->addr, sizeof addresses[0]);
     out->addresses = addresses[0];
@@ -71,6 +72,7 @@ static err_t handle_status(struct request *r, const struct net_status_in *in, st
     static char text[400];
     out->ipv4 = lwip_ntohl(netif_ip4_addr(&net.netif)->addr);
     out->netmask = lwip_ntohl(netif_ip4_netmask(&net.netif)->addr);
+    members_show_address(r, &out->ipv4, &out->netmask);
     out->gateway = lwip_ntohl(netif_ip4_gw(&net.netif)->addr);
     memcpy(&out->mac, net.netif.hwaddr, ETH_HWADDR_LEN);
     base_format(text, sizeof text, "%s; %u sockets; %llu frames lost", address_state(), (unsigned)sockets_used(),
@@ -124,7 +126,10 @@ static const struct net_server net_handlers = {.socket = handle_socket,
                                                .cluster_address = floating_handle_address,
                                                .hold_cluster_address = floating_handle_hold,
                                                .renew_cluster_address = floating_handle_renew,
-                                               .drop_cluster_address = floating_handle_drop};
+                                               .drop_cluster_address = floating_handle_drop,
+                                               .join = members_handle_join,
+                                               .reconnect = members_handle_reconnect,
+                                               .member = members_handle_member};
 
 /* ---- the loop ---- */
 

@@ -96,12 +96,28 @@ void search_dhcp_domain(const uint8_t *data, size_t bytes);
 void search_dhcp_list(const uint8_t *data, size_t bytes);
 err_t search_handle(struct request *r, const struct net_search_in *in, struct net_search_out *out);
 
+/* ---- members/members.c ---- */
+struct net_join_in;
+struct net_join_out;
+struct net_reconnect_in;
+struct net_reconnect_out;
+struct net_member_in;
+struct net_member_out;
+struct member *member_of_caller(const struct request *r); /* or NULL */
+/* These two do nothing unless the caller is a member. Addresses are in host byte order. */
+void members_show_address(const struct request *r, uint32_t *ipv4, uint32_t *netmask);
+bool members_resolve(const struct request *r, const char *name, uint32_t *ipv4_out);
+void members_closed(uint64_t badge);
+err_t members_handle_join(struct request *r, const struct net_join_in *in, struct net_join_out *out);
+err_t members_handle_reconnect(struct request *r, const struct net_reconnect_in *in, struct net_reconnect_out *out);
+err_t members_handle_member(struct request *r, const struct net_member_in *in, struct net_member_out *out);
+
 /* ---- sockets ---- */
-/* `caller` is the badge on which the request came. The socket belongs to its user. */
-err_t sockets_create(uint64_t caller, uint32_t family, uint32_t type, handle_t *handle_out);
+/* The socket belongs to the user of the badge on which the request came, and to the member that has sent it. */
+err_t sockets_create(const struct request *r, uint32_t family, uint32_t type, handle_t *handle_out);
 /* An IPv4 socket as release 0.1 made it: it may broadcast without SOCKET_BROADCAST. */
-err_t sockets_create_original(uint64_t caller, uint32_t type, handle_t *handle_out);
-err_t sockets_create_pair(uint64_t caller, uint32_t type, handle_t *first_out, handle_t *second_out);
+err_t sockets_create_original(const struct request *r, uint32_t type, handle_t *handle_out);
+err_t sockets_create_pair(const struct request *r, uint32_t type, handle_t *first_out, handle_t *second_out);
 bool sockets_progress(void); /* serves the callers of sockets that changed; false if none had */
 void sockets_closed(uint64_t badge);
 extern const struct watch_ops waiting_watch_ops;

@@ -1,7 +1,7 @@
 /* Describes sockets for a checkpoint. They are made, bound and configured again with ordinary requests; this adds their
- * input and what they know of their peers. saved_tcp.c has the TCP connections within a task. Any other is restored as
- * one that was reset. */
-#include "../sockets/socket.h"
+ * input and what they know of their peers. saved_tcp.c has the TCP connections within a task. saved_members.c has
+ * those between the members of a job. Any other is restored as one that was reset. */
+#include "../members/members.h"
 
 #include <abi/saved.h>
 #include <os/capture.h>
@@ -98,6 +98,11 @@ static err_t save_message(const struct sock *s, uint64_t number, uint64_t offset
     return E_OK;
 }
 
+static bool concerns_members(uint32_t what)
+{
+    return what >= SAVED_IDENTITY && what <= SAVED_JOB_PORT;
+}
+
 /* It answers at once, because the server's `after` uses the IPC buffer. */
 static err_t serve_save(struct request *r, const struct capture_save_in *in, struct capture_save_out *out)
 {
@@ -105,7 +110,9 @@ static err_t serve_save(struct request *r, const struct capture_save_in *in, str
     err_t err = !capture_is_permitted(in->authority) ? E_NO_RIGHT : E_OK;
     if (!err && s)
         view_close(s->view);
-    if (!err && !s) {
+    if (!err && concerns_members(in->what)) {
+        err = saved_members_save(in, out);
+    } else if (!err && !s) {
         err = CAPTURE_REFUSE(out, "has a handle of the network server that cannot be saved");
     } else if (!err && in->what == SAVED_CONNECTION) {
         err = saved_tcp_describe(s, in->subject, out);
@@ -186,7 +193,11 @@ static err_t serve_load(struct request *r, const struct capture_load_in *in, str
 {
     const uint32_t head = offsetof(struct saved_message, data);
     struct sock *s = sock_called(r);
-    if (!capture_is_permitted(in->authority) || !s)
+    if (!capture_is_permitted(in->authority))
+        return E_NO_RIGHT;
+    if (concerns_members(in->what))
+        return saved_members_load(s, in);
+    if (!s)
         return E_NO_RIGHT;
     if (in->what == SAVED_MESSAGE && in->record_length >= head)
         return load_message(s, in->record, in->record_length - head);

@@ -1,11 +1,12 @@
 /* Saves and loads TCP connections whose other end is on this node too. The mover decides whether that is in the task.
  *
  * A connection is saved as its *stream*: all that the peer has written and this end has not read, and whether the peer
- * has finished. */
-#include "../sockets/socket.h"
+ * has finished. A connection between members is saved in the same way, with the longer record of saved_members.c. */
+#include "../members/members.h"
 
 #include <abi/file.h>
 #include <abi/saved.h>
+#include <base/try.h>
 #include <os/capture.h>
 #include <string.h>
 
@@ -22,9 +23,15 @@ static const struct sock *connection_at(const struct sock *s, uint64_t place)
 err_t saved_tcp_describe(const struct sock *holder, uint64_t place, struct capture_save_out *out)
 {
     static struct saved_connection saved;
+    static struct saved_stream stream;
     const struct sock *s = connection_at(holder, place);
     if (!s)
         return E_NOT_FOUND;
+    if (sock_is_stream(s)) {
+        saved_stream_describe(s, &stream);
+        CAPTURE_RECORD(out, &stream);
+        return E_OK;
+    }
     const struct sock *peer = tcp_pair_peer(s);
     const bool is_local = s->protocol == &tcp_pair_protocol || s->state == SOCKET_ENDED;
     saved = (struct saved_connection){.badge = s->badge, .is_local = is_local, .is_queued = place != 0};
@@ -46,6 +53,14 @@ static uint32_t copy_stream(const struct sock *s, uint64_t offset, uint8_t *to, 
             return count;
         }
         offset -= bytes;
+    }
+    for (const struct pbuf *p = sock_is_stream(s) && s->tcp ? s->tcp->refused_data : NULL; p; p = p->next) {
+        if (offset < p->len) {
+            const uint32_t count = LWIP_MIN(p->len - (uint32_t)offset, capacity);
+            memcpy(to, (const uint8_t *)p->payload + offset, count);
+            return count;
+        }
+        offset -= p->len;
     }
     return 0;
 }
@@ -117,7 +132,11 @@ err_t saved_tcp_load(struct sock *s, const struct capture_load_in *in)
     const struct saved_connection *saved = in->record;
     if (in->what == SAVED_CONNECTION && in->record_length == sizeof *saved)
         return load_connection(s, &saved->socket, socket_behind(in->related));
-    if (s->protocol != &tcp_pair_protocol)
+    if (in->what == SAVED_CONNECTION && in->record_length == sizeof(struct saved_stream)) {
+        TRY(load_connection(s, &saved->socket, NULL));
+        return saved_stream_load(s, in->record);
+    }
+    if (s->protocol != &tcp_pair_protocol && s->protocol != &tcp_detached_protocol)
         return E_BAD_MESSAGE;
     if (in->what == SAVED_STREAM && in->record_length)
         return load_stream(s, in->record, in->record_length);

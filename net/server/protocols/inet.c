@@ -1,5 +1,5 @@
 /* What TCP and UDP sockets share: conversion between socket addresses and lwIP's, and IP options. */
-#include "../sockets/socket.h"
+#include "../members/members.h"
 
 #include <string.h>
 
@@ -66,7 +66,9 @@ bool inet_is_own(const ip_addr_t *ip)
 
 err_t inet_local(const struct sock *s, const struct socket_address *address, ip_addr_t *ip_out)
 {
-    if (to_lwip(s, address, ip_out) != E_OK || !inet_is_own(ip_out))
+    if (to_lwip(s, address, ip_out) != E_OK)
+        return E_SOCKET_NOT_LOCAL;
+    if (!inet_is_own(ip_out) && !(s->type == SOCKET_STREAM && member_address_is(s, ip_out)))
         return E_SOCKET_NOT_LOCAL;
     if (IP_IS_V6(ip_out) && ip_addr_isany(ip_out) && !s->settings[SOCKET_IPV6_ONLY])
         *ip_out = *IP_ANY_TYPE;

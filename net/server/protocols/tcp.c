@@ -1,7 +1,7 @@
 /* TCP sockets on lwIP's raw interface. lwIP frees a pcb by itself before it calls `failed`. */
 #include "../interface/floating.h"
 #include "../interface/residents.h"
-#include "../sockets/socket.h"
+#include "../members/members.h"
 #include "../tcp/bindings.h"
 
 #include <base/try.h>
@@ -48,7 +48,9 @@ static void peer_finished(struct sock *s)
 {
     s->input_ended = true;
     sock_touch(s);
-    if (s->tcp->state == CLOSING || s->tcp->state == TIME_WAIT) { /* lwIP will free it without a callback */
+    if (s->tcp->state == CLOSING && sock_is_stream(s)) { /* a checkpoint needs its unacknowledged bytes */
+        s->in_job->awaits_last_ack = true;
+    } else if (s->tcp->state == CLOSING || s->tcp->state == TIME_WAIT) { /* lwIP will free it without a callback */
         forget_pcb(s);
         failed(s, ERR_CLSD);
     }
@@ -115,6 +117,8 @@ static lwip_err_t acknowledged(void *context, struct tcp_pcb *pcb, u16_t bytes)
     struct sock *s = context;
     s->stalled_polls = 0;
     sock_touch(s);
+    if (s->in_job && s->in_job->awaits_last_ack && pcb->state == TIME_WAIT)
+        peer_finished(s);
     return ERR_OK;
 }
 
@@ -136,7 +140,7 @@ static void configure(struct sock *s)
     tcp_wake(s->tcp);
 }
 
-static void adopt(struct sock *s, struct tcp_pcb *pcb)
+void tcp_adopt(struct sock *s, struct tcp_pcb *pcb)
 {
     s->tcp = pcb;
     tcp_arg(pcb, s);
@@ -158,7 +162,7 @@ static err_t open_socket(struct sock *s)
     struct tcp_pcb *pcb = tcp_new_ip_type(s->family == SOCKET_IPV4 ? IPADDR_TYPE_V4 : IPADDR_TYPE_ANY);
     if (!pcb)
         return E_FULL;
-    adopt(s, pcb);
+    tcp_adopt(s, pcb);
     return E_OK;
 }
 
@@ -178,7 +182,7 @@ static void close_socket(struct sock *s)
         tcp_abort(s->tcp);
 }
 
-static err_t bind_socket(struct sock *s, const struct socket_address *address)
+err_t tcp_bind_on_node(struct sock *s, const struct socket_address *address)
 {
     ip_addr_t ip;
     err_t err = inet_local(s, address, &ip);
@@ -194,6 +198,11 @@ static err_t bind_socket(struct sock *s, const struct socket_address *address)
     sock_name(s, s->local.port);
     s->port_is_unseen = !address->port;
     return E_OK;
+}
+
+static err_t bind_socket(struct sock *s, const struct socket_address *address)
+{
+    return s->in_job ? member_bind(s, address) : tcp_bind_on_node(s, address);
 }
 
 static lwip_err_t connected(void *context, struct tcp_pcb *pcb, lwip_err_t err)
@@ -219,7 +228,7 @@ static err_t renew(struct sock *s)
 }
 
 /* The connection then gets an ephemeral port, so a client that does not depend on its port keeps working. */
-static void give_up_port(struct sock *s)
+void tcp_give_up_port(struct sock *s)
 {
     sock_unname(s);
     binding_drop(s->tcp);
@@ -272,8 +281,12 @@ static err_t connect_socket(struct sock *s, struct operation *op)
     if (err == E_OK && !IP_ADDR_PCB_VERSION_MATCH(s->tcp, &ip))
         err = E_UNREACHABLE;
     if (err == E_OK && s->tcp->state == CLOSED && ports_would_vouch(s, s->tcp->local_port))
-        give_up_port(s);
-    const bool is_local = err == E_OK && (inet_is_own(&ip) || floating_is_held(&ip));
+        tcp_give_up_port(s);
+    if (err == E_OK && member_range_has(s, &ip) && !member_address_is(s, &ip))
+        return stream_connect(s, op, &ip);
+    if (err == E_OK && s->in_job)
+        member_unbind(s);
+    const bool is_local = err == E_OK && (inet_is_own(&ip) || floating_is_held(&ip) || member_address_is(s, &ip));
     if (err == E_OK)
         err = bind_for(s, &ip, op->to->port, is_local);
     if (err == E_OK && !is_local)
@@ -291,6 +304,8 @@ static err_t connect_socket(struct sock *s, struct operation *op)
 /* While the queue is full lwIP ignores SYNs, and clients retry. */
 static void regulate(struct sock *listener)
 {
+    if (listener->tcp->state != LISTEN) /* a member's, without the node's port */
+        return;
     ((struct tcp_pcb_listen *)listener->tcp)->backlog =
         listener->unaccepted_count < listener->backlog ? HALF_OPEN_MAX : 0;
 }
@@ -306,13 +321,15 @@ static lwip_err_t accepted(void *context, struct tcp_pcb *pcb, lwip_err_t err)
     if (!s)
         return ERR_MEM;
     s->origin = clients_origin(NULL);
-    adopt(s, pcb);
+    tcp_adopt(s, pcb);
     regulate(listener);
     return connected(s, pcb, ERR_OK);
 }
 
 static err_t listen_socket(struct sock *s)
 {
+    if (s->in_job && s->in_job->lacks_node_port)
+        return E_OK;
     if (!s->tcp->local_port && bind_socket(s, &s->local) != E_OK)
         return E_ADDR_IN_USE;
     if (s->settings[SOCKET_REUSE_PORT] && listeners_exclude(s, &s->tcp->local_ip, s->tcp->local_port))

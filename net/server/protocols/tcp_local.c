@@ -2,7 +2,7 @@
  *   - The client's pcb never leaves the state CLOSED. It holds the port, and remembers the destination.
  *   - While the listener's queue is full, the client is SOCKET_CONNECTING and among the listener's `awaiting`.
  *   - Once joined, both ends are sockets of tcp_pair.c. */
-#include "../sockets/socket.h"
+#include "../members/members.h"
 #include "../tcp/bindings.h"
 
 enum { CONNECT_MS = 127000 }; /* as long as Linux repeats a SYN */
@@ -43,9 +43,16 @@ static err_t join(struct sock *s, struct sock *listener)
     return E_OK;
 }
 
+static struct sock *find_listener(const struct sock *s)
+{
+    const ip_addr_t *ip = &s->tcp->remote_ip;
+    struct sock *own = s->in_job ? member_listener(s->in_job->member, ip, s->tcp->remote_port) : NULL;
+    return own || member_address_is(s, ip) ? own : listeners_find(ip, s->tcp->remote_port);
+}
+
 static void try_listener(struct sock *s)
 {
-    struct sock *listener = listeners_find(&s->tcp->remote_ip, s->tcp->remote_port);
+    struct sock *listener = find_listener(s);
     if (listener && listener->unaccepted_count >= listener->backlog) {
         chain_join(&listener->awaiting, &s->in_awaiting);
         return;

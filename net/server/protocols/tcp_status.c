@@ -14,6 +14,8 @@ static enum socket_tcp_state state_of(const struct sock *s)
                                                       [LAST_ACK] = SOCKET_TCP_LAST_ACK};
         return states[s->tcp->state] ? states[s->tcp->state] : SOCKET_TCP_ESTABLISHED;
     }
+    if (s->protocol == &tcp_detached_protocol && !s->output_ended && !s->input_ended)
+        return SOCKET_TCP_ESTABLISHED;
     const struct sock *peer = tcp_pair_peer(s);
     if (s->output_ended)
         return SOCKET_TCP_FIN_WAIT_2;

@@ -1,7 +1,7 @@
 /* UDP sockets. */
 #include "../interface/floating.h"
+#include "../members/members.h"
 #include "../sockets/ephemeral.h"
-#include "../sockets/socket.h"
 
 #include <string.h>
 
@@ -133,6 +133,8 @@ static err_t prepare(struct sock *s, const struct socket_address *to, ip_addr_t 
     err_t err = inet_destination(s, to, ip_out);
     if (err == E_OK && ip_addr_isbroadcast(ip_out, &net.netif) && !s->settings[SOCKET_BROADCAST])
         return E_ACCESS;
+    if (err == E_OK && s->in_job && member_range_has(s, ip_out))
+        return E_UNREACHABLE;
     return err == E_OK && !s->bound ? bind_socket(s, &s->local) : err;
 }
 
@@ -156,7 +158,10 @@ static err_t connect_socket(struct sock *s, struct operation *op)
     if (err != E_OK)
         return err;
     s->state = SOCKET_CONNECTED;
-    inet_export(s, source, s->udp->local_port, &s->local);
+    ip_addr_t shown = *source;
+    if (s->in_job && ip_addr_eq(source, netif_ip_addr4(&net.netif))) /* programs find their address in this way */
+        shown = member_ip(s->in_job->member, s->in_job->member->identity.rank);
+    inet_export(s, &shown, s->udp->local_port, &s->local);
     inet_export(s, &ip, op->to->port, &s->peer);
     return E_OK;
 }

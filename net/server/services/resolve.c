@@ -150,6 +150,8 @@ static err_t ask_dns(struct request *r, const char *name, bool ipv6)
 
 err_t resolve_ipv6_request(struct request *r, const char *name)
 {
+    if (members_resolve(r, name, &(uint32_t){0}))
+        return E_NOT_FOUND;
     return ask_dns(r, name, true);
 }
 
@@ -166,6 +168,8 @@ err_t resolve_request(struct request *r, const char *name, uint32_t *ipv4_out)
     }
     char label[HOST_NAME_BYTES];
     (void)os_host_shorten(name, label);
+    if (members_resolve(r, label, ipv4_out))
+        return E_OK;
     if (!os_node_address(label, &address.addr))
         return ask_dns(r, name, false);
     *ipv4_out = lwip_ntohl(address.addr);

@@ -5,6 +5,7 @@
  * the admin role can connect from it, or send an RPC call from it. */
 #include "socket.h"
 
+#include <abi/members.h>
 #include <abi/roles.h>
 #include <string.h>
 
@@ -47,7 +48,9 @@ static bool is_reserved(const struct sock *s, const ip_addr_t *ip, uint16_t port
 
 err_t ports_check(const struct sock *s, const ip_addr_t *ip, uint16_t port)
 {
-    if (port && is_another_users(s, ip, port))
+    const bool carries_members =
+        s->protocol == &tcp_protocol && port >= MEMBER_FIRST_PORT && port < MEMBER_FIRST_PORT + MEMBER_PORTS;
+    if (carries_members || (port && is_another_users(s, ip, port)))
         return E_ADDR_IN_USE;
     return s->user != OWNER_ADMIN && is_reserved(s, ip, port) ? E_ACCESS : E_OK;
 }

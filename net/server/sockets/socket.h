@@ -69,7 +69,7 @@ struct protocol {
     void (*configure)(struct sock *s);                /* a setting changed */
 };
 
-extern const struct protocol tcp_protocol, tcp_pair_protocol, udp_protocol, unix_protocol;
+extern const struct protocol tcp_protocol, tcp_pair_protocol, tcp_detached_protocol, udp_protocol, unix_protocol;
 
 struct sock {
     const struct protocol *protocol;
@@ -121,11 +121,12 @@ struct sock {
     uint32_t unaccepted_count, backlog;
     uint64_t turn, share; /* SO_REUSEPORT: when it last got a connection; the session or task that set the option */
     uint64_t moved_task;  /* a listener's: this task reaches it by `local`, which may be another node's address */
+    struct member_socket *in_job; /* NULL unless it is a member's; see members/members.h */
 };
 
 static inline bool sock_is_tcp(const struct sock *s)
 {
-    return s->protocol == &tcp_protocol || s->protocol == &tcp_pair_protocol;
+    return s->protocol == &tcp_protocol || s->protocol == &tcp_pair_protocol || s->protocol == &tcp_detached_protocol;
 }
 
 static inline struct sock *sock_of_timer(struct timer *t)
@@ -153,6 +154,7 @@ void sock_name(struct sock *s, uint64_t hash);
 void sock_unname(struct sock *s);
 struct sock *sock_next_named(uint64_t hash, const struct sock *after); /* from NULL to NULL */
 void sock_close(struct sock *s);
+uint64_t sock_new_badge(void);
 err_t sock_mint(uint64_t badge, handle_t *handle_out);
 /* False unless the handle is one with which a program creates sockets here. */
 bool sockets_user_of(handle_t service, uint32_t *user_out);
@@ -266,6 +268,9 @@ err_t icmp_errors_take(struct sock *s, struct socket_report *report_out);
 /* tcp.c */
 bool tcp_delays_ack(const struct sock *s); /* until the program answers or waits */
 void tcp_end(struct sock *s);              /* the connection, or the attempt to make one, is over */
+void tcp_adopt(struct sock *s, struct tcp_pcb *pcb);
+err_t tcp_bind_on_node(struct sock *s, const struct socket_address *address);
+void tcp_give_up_port(struct sock *s);
 
 /* tcp_status.c */
 struct socket_tcp_status tcp_status(const struct sock *s);

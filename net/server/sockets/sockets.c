@@ -1,4 +1,5 @@
 /* The table of sockets, and their life cycle. */
+#include "../members/members.h"
 #include "index.h"
 #include "socket.h"
 
@@ -70,6 +71,11 @@ static bool may_add(uint32_t user, const struct sock *listener)
     return false;
 }
 
+uint64_t sock_new_badge(void)
+{
+    return ++last_badge;
+}
+
 struct sock *sock_new(uint32_t user, enum socket_family family, enum socket_type type)
 {
     struct sock *s = heap_allocate_zeroed(1, sizeof *s);
@@ -85,7 +91,7 @@ struct sock *sock_new(uint32_t user, enum socket_family family, enum socket_type
     s->family = family;
     s->local.family = family;
     s->type = type;
-    s->badge = ++last_badge;
+    s->badge = sock_new_badge();
     index_insert(&all, &s->by_badge, s->badge);
     settings_init(s);
     return s;
@@ -95,9 +101,15 @@ static void destroy(struct sock *s)
 {
     view_close(s->view);
     rings_recall(s);
-    s->protocol->close(s);
+    const bool lingers = s->in_job && stream_lingers(s);
+    if (!lingers)
+        s->protocol->close(s);
     waiting_end(s);
     input_clear(s);
+    if (lingers)
+        return;
+    if (s->in_job)
+        member_remove_socket(s);
     parcels_free(s->parcels);
     sock_unname(s);
     hash_remove(&all.table, &s->by_badge);
@@ -124,6 +136,8 @@ void sockets_closed(uint64_t badge)
         s->outlives_handle = false;
     else if (s)
         sock_close(s);
+    else
+        members_closed(badge);
 }
 
 bool sockets_user_of(handle_t service, uint32_t *user_out)
@@ -141,8 +155,9 @@ err_t sock_mint(uint64_t badge, handle_t *handle_out)
     return os_handle_mint(net.endpoint, badge, RIGHT_CALL | RIGHT_DUP | RIGHT_TRANSFER | RIGHT_INFO, handle_out);
 }
 
-err_t sockets_create(uint64_t caller, uint32_t family, uint32_t type, handle_t *handle_out)
+err_t sockets_create(const struct request *r, uint32_t family, uint32_t type, handle_t *handle_out)
 {
+    const uint64_t caller = r->badge;
     if (caller && !(caller & BADGE_USER_ROLE)) /* a socket's badge must not pass for the admin role's */
         return E_BAD_SYSCALL;
     if (family != SOCKET_UNIX && family != SOCKET_IPV4 && family != SOCKET_IPV6)
@@ -152,7 +167,10 @@ err_t sockets_create(uint64_t caller, uint32_t family, uint32_t type, handle_t *
     struct sock *s = may_add(badge_user(caller), NULL) ? sock_new(badge_user(caller), family, type) : NULL;
     if (!s)
         return E_FULL;
+    struct member *member = family == SOCKET_UNIX ? NULL : member_of_caller(r);
     err_t err = s->protocol->open(s);
+    if (err == E_OK && member)
+        err = member_add_socket(member, s);
     if (err == E_OK)
         err = sock_mint(s->badge, handle_out);
     if (err != E_OK)
@@ -160,20 +178,20 @@ err_t sockets_create(uint64_t caller, uint32_t family, uint32_t type, handle_t *
     return err;
 }
 
-err_t sockets_create_original(uint64_t caller, uint32_t type, handle_t *handle_out)
+err_t sockets_create_original(const struct request *r, uint32_t type, handle_t *handle_out)
 {
-    err_t err = sockets_create(caller, SOCKET_IPV4, type, handle_out);
+    err_t err = sockets_create(r, SOCKET_IPV4, type, handle_out);
     if (err == E_OK)
         sock_of(last_badge)->settings[SOCKET_BROADCAST] = 1;
     return err;
 }
 
-err_t sockets_create_pair(uint64_t caller, uint32_t type, handle_t *first_out, handle_t *second_out)
+err_t sockets_create_pair(const struct request *r, uint32_t type, handle_t *first_out, handle_t *second_out)
 {
-    err_t err = sockets_create(caller, SOCKET_UNIX, type, first_out);
+    err_t err = sockets_create(r, SOCKET_UNIX, type, first_out);
     if (err != E_OK)
         return err;
-    err = sockets_create(caller, SOCKET_UNIX, type, second_out);
+    err = sockets_create(r, SOCKET_UNIX, type, second_out);
     if (err == E_OK)
         unix_join(sock_of(last_badge - 1), sock_of(last_badge));
     else
@@ -196,8 +214,11 @@ void sock_note_input(struct sock *s)
 bool sockets_progress(void)
 {
     bool any = false;
-    for (struct sock *s; (s = CHAIN_TAKE(&touched, struct sock, in_touched)); any = true)
+    for (struct sock *s; (s = CHAIN_TAKE(&touched, struct sock, in_touched)); any = true) {
         waiting_serve(s);
+        if (s->in_job)
+            stream_review(s);
+    }
     return any;
 }
 

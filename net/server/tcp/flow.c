@@ -180,6 +180,15 @@ void flow_establish(struct tcp_pcb *pcb, struct share *payer)
     window_start(f);
 }
 
+void flow_change_payer(struct tcp_pcb *pcb, struct share *payer)
+{
+    struct flow *f = flow_of(pcb);
+    ASSERT(f->established && !f->queue.first);
+    share_charge(payer, heap_block_bytes(sizeof *f));
+    share_refund(f->payer, heap_block_bytes(sizeof *f));
+    f->payer = payer;
+}
+
 lwip_err_t flow_close(struct tcp_pcb *pcb)
 {
     if (pcb->state >= ESTABLISHED) /* lwIP takes a smaller window for a sign of unread data */
@@ -244,6 +253,8 @@ bool flow_output(struct tcp_pcb *pcb)
         stop(f);
         binding_review(pcb);
         time_wait_has_grown = true;
+        if (pcb->sent) /* the FIN is acknowledged */
+            (void)pcb->sent(pcb->callback_arg, pcb, 0);
     }
     if (!f || !f->established)
         return false;

@@ -20,10 +20,6 @@ struct arrival {
 
 /* ---- queue.c: the bytes that are not acknowledged ---- */
 
-struct queue {
-    struct queue_block *first, *last, *recent;
-};
-
 /* Frees the blocks that end at or before `sequence`. */
 void queue_release(struct queue *q, struct share *payer, uint32_t sequence);
 

@@ -38,6 +38,7 @@ extern handle_t process_endpoint;
 #define AWAITED_BIT (1ull << 20)
 
 uint32_t process_heap_blocks(void);
+extern size_t process_refused_bytes; /* the heap has no blocks of this size or more; 0: no limit */
 
 /* What the kernel says of any lock. */
 extern struct lock_state {

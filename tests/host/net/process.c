@@ -23,6 +23,7 @@ void __real_heap_free(void *block);
 void __wrap_heap_free(void *block);
 
 handle_t process_endpoint;
+size_t process_refused_bytes;
 static void (*servers_after)(struct server *s);
 static uint32_t heap_blocks;
 
@@ -88,6 +89,8 @@ err_t os_vm_unmap(handle_t process, uint64_t address, uint64_t bytes)
  * after a hidden pointer to the slab's block. */
 void *__wrap_heap_allocate(size_t bytes)
 {
+    if (process_refused_bytes && bytes >= process_refused_bytes)
+        return NULL;
     void *in_slab = __real_heap_allocate(bytes), **block = in_slab ? malloc(sizeof in_slab + bytes) : NULL;
     if (!block)
         return NULL;

@@ -12,6 +12,7 @@ static struct map queued; /* by badge: the connections that wait in the queues o
 void connections_clear(void)
 {
     map_clear(&queued);
+    streams_begin();
 }
 
 void connections_find_queued(const struct object *socket)
@@ -27,8 +28,13 @@ static bool is_in_task(const struct object *socket, uint64_t badge)
 }
 
 /* False: it leads out of the task, and is not saved. */
-static bool save_connection(const struct object *socket, uint64_t place, const struct saved_connection *c)
+static bool save_connection(const struct object *socket, uint64_t place, const struct answer *described)
 {
+    const struct saved_connection *c = (const void *)described->record;
+    if (described->bytes == sizeof(struct saved_stream)) {
+        stream_save(socket->copy, place, socket->id, (const void *)described->record);
+        return true;
+    }
     if (!c->is_local || !is_in_task(socket, c->badge) ||
         (c->socket.peer_badge && !is_in_task(socket, c->socket.peer_badge)))
         return false;
@@ -41,14 +47,13 @@ static bool save_connection(const struct object *socket, uint64_t place, const s
 bool connections_save(const struct object *socket, bool listens)
 {
     struct answer a;
-    const struct saved_connection *c = (const void *)a.record;
     if (mover.version == 1)
         return false;
     if (!listens)
-        return server_save(socket->copy, SAVED_CONNECTION, 0, 0, &a) && save_connection(socket, 0, c);
+        return server_save(socket->copy, SAVED_CONNECTION, 0, 0, &a) && save_connection(socket, 0, &a);
     bool has_all = true;
     for (uint64_t place = 1; server_save(socket->copy, SAVED_CONNECTION, place, 0, &a); place++)
-        has_all &= save_connection(socket, place, c);
+        has_all &= save_connection(socket, place, &a);
     return has_all;
 }
 
@@ -70,13 +75,16 @@ void connections_restore(struct map *by_badge)
         handle_t socket;
         must(net_open(server_for(TO_NET, mover.owner), DEADLINE_NEVER, c->socket.family, SOCKET_STREAM, &socket),
              "restore a TCP connection");
+        if (record_of(c)->bytes == sizeof(struct saved_stream))
+            streams_claim(socket);
         map_set(by_badge, TO_NET, c->badge, socket);
         if (!c->is_queued)
             restored_set(record_of(c)->owner, socket);
     }
     IMAGE_EACH (const struct saved_connection, c, RECORD_CONNECTION, ANY_OWNER) {
         const handle_t socket = socket_of(by_badge, c->badge);
-        load(socket, SAVED_CONNECTION, c, sizeof *c, socket_of(by_badge, c->socket.peer_badge));
+        load(socket, SAVED_CONNECTION, c, record_of(c)->bytes, socket_of(by_badge, c->socket.peer_badge));
+        stream_restore_unsent(socket, c->badge);
         IMAGE_EACH (const uint8_t, bytes, RECORD_BYTES, ID_STREAM + c->badge)
             load(socket, SAVED_STREAM, bytes, record_of(bytes)->bytes, HANDLE_NONE);
     }

@@ -1,7 +1,7 @@
-/* TCP connections within a task. */
+/* TCP connections within a task, and through streams.h those to the other members of its job. */
 #pragma once
 
-#include "mover.h"
+#include "streams.h"
 
 /* A capture calls these in order, the last two for each socket. */
 void connections_clear(void);
@@ -17,5 +17,6 @@ void connections_start(const struct map *by_badge);
 /* A TCP listener on its node's own IPv4 address continues on that of the next node. */
 static inline bool listener_follows_node(const struct saved_socket *s)
 {
-    return s->listens && s->family == SOCKET_IPV4 && s->local.ip[0] != 0 && s->local.ip[0] != 127;
+    return s->listens && s->family == SOCKET_IPV4 && s->local.ip[0] != 0 && s->local.ip[0] != 127 &&
+           !is_members_address(&s->local);
 }

@@ -51,6 +51,8 @@ enum record_kind {
     RECORD_PACKETS,     /* level 7. Of a pipe: all its struct pipe_packet */
     RECORD_SENDER,      /* level 7. Of a socket: struct saved_sender */
     RECORD_NET_FILE,    /* level 9. Of an endpoint of an NFS mount, in place of RECORD_FILE: struct saved_net_file */
+    RECORD_IDENTITY,    /* level 9. Of a member of a job: struct member_identity */
+    RECORD_UNSENT,      /* level 9. Of a stream between members: the bytes that its peer may lack */
     RECORD_KINDS
 };
 

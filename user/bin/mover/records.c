@@ -1,5 +1,6 @@
 #include "records.h"
 
+#include <abi/members.h>
 #include <abi/net_mounts.h>
 #include <abi/paging.h>
 #include <base/crc32c.h>
@@ -29,6 +30,7 @@ static const uint32_t least_bytes[RECORD_KINDS] = {
     [RECORD_CONNECTION] = sizeof(struct saved_connection),
     [RECORD_DATA_FILE] = sizeof(struct data_file),
     [RECORD_NET_FILE] = sizeof(struct saved_net_file),
+    [RECORD_IDENTITY] = sizeof(struct member_identity),
 };
 
 static bool is_server(uint32_t server)

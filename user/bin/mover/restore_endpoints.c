@@ -13,6 +13,8 @@ static handle_t new_socket(uint32_t family, uint32_t type)
 {
     handle_t socket;
     must(net_open(server_for(TO_NET, mover.owner), DEADLINE_NEVER, family, type, &socket), "restore a socket");
+    if (family != SOCKET_UNIX)
+        streams_claim(socket);
     return socket;
 }
 
@@ -27,6 +29,7 @@ static void note(const struct endpoint_record *endpoint, handle_t handle)
 /* They are bound only after their names have been made. */
 void sockets_create(void)
 {
+    streams_restore_identity();
     IMAGE_EACH (const struct saved_socket, s, RECORD_SOCKET, ANY_OWNER)
         note(image_find(RECORD_ENDPOINT, record_of(s)->owner), new_socket(s->family, s->type));
 }
@@ -59,6 +62,9 @@ static void bind_socket(handle_t socket, const struct saved_socket *s)
         err = socket_bind(socket, DEADLINE_NEVER, own_ipv4(), s->local.port);
     else
         err = socket_bind_to(socket, DEADLINE_NEVER, &s->local, sizeof s->local);
+    if (err == E_ADDR_IN_USE && s->type == SOCKET_STREAM && s->family != SOCKET_UNIX && !listener_follows_node(s) &&
+        streams_bind_without_node(socket, &s->local))
+        err = E_OK;
     if (!err && s->listens)
         err = socket_listen(socket, DEADLINE_NEVER, s->backlog);
     if (err && s->family != SOCKET_UNIX)

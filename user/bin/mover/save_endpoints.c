@@ -221,7 +221,7 @@ void nodes_save(bool with_records, bool with_contents)
 static bool is_on_every_node(const struct socket_address *address)
 {
     static const uint8_t any[16], loopback[16] = {[15] = 1};
-    return address->family == SOCKET_UNIX || memcmp(address->ip, any, sizeof any) == 0 ||
+    return address->family == SOCKET_UNIX || is_members_address(address) || memcmp(address->ip, any, sizeof any) == 0 ||
            (address->family == SOCKET_IPV4 ? address->ip[0] == 127
                                            : memcmp(address->ip, loopback, sizeof loopback) == 0);
 }

@@ -1,10 +1,12 @@
-/* The host name is the node's name as `nodes` shows it. */
+/* The host name is the node's name as `nodes` shows it. A member of a job keeps that of its first node. */
 #include <abi/cluster.h>
 #include <abi/ids.h>
+#include <abi/members.h>
 #include <errno.h>
 #include <idl/cluster.h>
 #include <os/service.h>
 #include <os/startup.h>
+#include <shoal/network.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -29,7 +31,8 @@ static void own_name(char name_out[NAME_BYTES])
 int gethostname(char *name, size_t room)
 {
     char own[NAME_BYTES];
-    const char *node = getenv("NODE");
+    struct member_identity member;
+    const char *node = shoal_is_member(&member) ? member.hosts[member.rank].name : getenv("NODE");
     if (!node)
         own_name(own);
     if (snprintf(name, room, "%s", node ? node : own) < (int)room)

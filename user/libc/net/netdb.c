@@ -1,5 +1,6 @@
 /* Host names to addresses, and back. */
 #include <abi/ids.h>
+#include <abi/members.h>
 #include <idl/net.h>
 #include <net/if.h>
 #include <netdb.h>
@@ -258,7 +259,18 @@ const char *gai_strerror(int error)
     return (size_t)error < sizeof texts / sizeof *texts && texts[error] ? texts[error] : "unknown error";
 }
 
-/* DNS is not asked: only the loopback addresses and the nodes have a name. */
+static bool member_name_of(uint32_t ipv4, char name_out[NODE_HOST_NAME_BYTES])
+{
+    struct member_identity own;
+    if (!shoal_is_member(&own))
+        return false;
+    const uint32_t rank = ntohl(ipv4) - member_address(&own, 0);
+    if (rank < own.count)
+        strlcpy(name_out, own.hosts[rank].name, NODE_HOST_NAME_BYTES);
+    return rank < own.count;
+}
+
+/* DNS is not asked: only the loopback addresses, the nodes and the members of the caller's job have a name. */
 static bool name_of(const struct socket_address *address, char name_out[NODE_HOST_NAME_BYTES])
 {
     uint32_t ipv4;
@@ -266,7 +278,7 @@ static bool name_of(const struct socket_address *address, char name_out[NODE_HOS
     strcpy(name_out, "localhost");
     memcpy(&ipv4, address->ip, sizeof ipv4);
     return memcmp(address->ip, own, sizeof address->ip) == 0 ||
-           (address->family == SOCKET_IPV4 && os_node_host_name(ipv4, name_out));
+           (address->family == SOCKET_IPV4 && (member_name_of(ipv4, name_out) || os_node_host_name(ipv4, name_out)));
 }
 
 static int format_host(const struct socket_address *address, char *to, socklen_t room, int flags)

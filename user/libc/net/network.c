@@ -1,8 +1,12 @@
 /* Finding the network server, and naming its interfaces. */
+#include <abi/members.h>
+#include <base/try.h>
 #include <errno.h>
 #include <idl/names.h>
+#include <idl/net.h>
 #include <net/if.h>
 #include <os/service.h>
+#include <os/syscall.h>
 #include <shoal/network.h>
 #include <stdlib.h>
 #include <string.h>
@@ -16,6 +20,20 @@ err_t shoal_network(handle_t *net_out)
         return os_lookup("net", DEADLINE_NEVER, net_out);
     handle_t names = choice && strcmp(choice, "caller") == 0 ? libc_names() : mount_local_names();
     return names_open(names, DEADLINE_NEVER, OPEN_READ | OPEN_WRITE, 0, "/svc/net", net_out, NULL, NULL);
+}
+
+err_t shoal_member(struct member_identity *identity_out)
+{
+    handle_t net;
+    TRY(shoal_network(&net));
+    const err_t err = net_member(net, DEADLINE_NEVER, 0, identity_out, sizeof *identity_out, NULL);
+    os_handle_close(net);
+    return err == E_BAD_SYSCALL ? E_NOT_FOUND : err;
+}
+
+bool shoal_is_member(struct member_identity *identity_out)
+{
+    return getenv("SHOAL_MOVABLE") && shoal_member(identity_out) == E_OK;
 }
 
 static struct if_nameindex interfaces[] = {{1, "lo"}, {2, "eth0"}, {0, NULL}};

@@ -1,4 +1,5 @@
 /* The table of /proc and /sys, and the files that describe the machine. */
+#include <abi/members.h>
 #include <abi/paging.h>
 #include <abi/socket.h>
 #include <idl/net.h>
@@ -114,8 +115,10 @@ static void write_uuid(FILE *to, uint64_t high, uint64_t low)
 
 static void write_boot_id(FILE *to, int unused)
 {
+    struct member_identity member;
     const struct machine m = machine_now();
-    write_uuid(to, m.boot_id[0], m.boot_id[1]);
+    const uint64_t *id = shoal_is_member(&member) ? member.boot_id : m.boot_id;
+    write_uuid(to, id[0], id[1]);
 }
 
 /* Version 4, variant 1. */

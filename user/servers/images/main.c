@@ -6,6 +6,7 @@
 
 #include <abi/roles.h>
 #include <base/try.h>
+#include <os/capture.h>
 #include <os/log.h>
 #include <os/service.h>
 #include <os/startup.h>
@@ -55,7 +56,9 @@ static err_t serve_mount(struct request *r, const struct images_mount_in *in, st
     TRY(content_open(in->hash, user, &content));
     TRY(layer_create(content, request_take(r, in->names), user, &l));
     out->root_give = true;
-    err_t err = object_create(l, NULL, 0, &out->root);
+    err_t err = layer_name_members(l, request_mark(r).task);
+    if (!err)
+        err = object_create(l, NULL, 0, &out->root);
     if (err)
         layer_destroy(l);
     return err;

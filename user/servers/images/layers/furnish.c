@@ -1,6 +1,7 @@
 /* What every root has, whatever its image holds, and its mount points. */
 #include "server.h"
 
+#include <abi/members.h>
 #include <abi/mounts.h>
 #include <base/crc32c.h>
 #include <base/format.h>
@@ -17,10 +18,12 @@
 #include <string.h>
 #include <unistd.h>
 
-#define TEXT_BYTES     256u
-#define RESOLVER_BYTES (NET_SEARCH_DOMAINS_MAX + 64u)
-#define SEARCH_WAIT_MS 2000u
-#define OWN_COMMANDS   MOUNT_OUTSIDE "/bin"
+#define TEXT_BYTES      256u
+#define RESOLVER_BYTES  (NET_SEARCH_DOMAINS_MAX + 64u)
+#define SEARCH_WAIT_MS  2000u
+#define LOCAL_HOSTS     "127.0.0.1\tlocalhost\n::1\tlocalhost ip6-localhost ip6-loopback\n"
+#define HOST_LINE_BYTES 112u
+#define OWN_COMMANDS    MOUNT_OUTSIDE "/bin"
 
 /* Keeps the image's directory if it has one. */
 static err_t add_directory(struct layer *l, struct entry *parent, const char *name, uint32_t mode, struct entry **out)
@@ -154,7 +157,43 @@ static err_t add_resolver_files(struct layer *l)
     TRY(add_text(l, etc, "hostname", line));
     TRY(add_text(l, etc, "resolv.conf", resolver));
     l->resolver_crc = crc32c(0, resolver, strlen(resolver));
-    return add_text(l, etc, "hosts", "127.0.0.1\tlocalhost\n::1\tlocalhost ip6-localhost ip6-loopback\n");
+    return add_text(l, etc, "hosts", LOCAL_HOSTS);
+}
+
+/* A member's names and addresses never change, so these files stay right wherever its layer moves. */
+static err_t add_members(struct layer *l, const struct member_identity *own, char *text, size_t capacity)
+{
+    struct entry *etc;
+    TRY(entry_child(l, l->root, "etc", &etc));
+    base_format(text, capacity, "%s\n", own->hosts[own->rank].name);
+    TRY(add_text(l, etc, "hostname", text));
+    size_t length = base_format(text, capacity, LOCAL_HOSTS);
+    for (uint32_t rank = 0; rank < own->count; rank++) {
+        const uint32_t ip = member_address(own, rank);
+        const char *name = own->hosts[rank].name;
+        length += base_format(text + length, capacity - length, "%u.%u.%u.%u\t%s %s." CLUSTER_DOMAIN "\n", ip >> 24,
+                              ip >> 16 & 0xff, ip >> 8 & 0xff, ip & 0xff, name, name);
+    }
+    return add_text(l, etc, "hosts", text);
+}
+
+err_t layer_name_members(struct layer *l, uint64_t task)
+{
+    struct member_identity own;
+    handle_t net;
+    if (!task || shoal_network(&net) != E_OK)
+        return E_OK;
+    err_t err = net_member(net, DEADLINE_NEVER, task, &own, sizeof own, NULL);
+    os_handle_close(net);
+    if (err)
+        return err == E_NOT_FOUND ? E_OK : err;
+    const size_t capacity = sizeof LOCAL_HOSTS + (size_t)own.count * HOST_LINE_BYTES;
+    char *text = malloc(capacity);
+    if (!text)
+        return E_NO_MEMORY;
+    err = add_members(l, &own, text, capacity);
+    free(text);
+    return err;
 }
 
 /* Puts the folders in front of PATH, unless it has them already. */

@@ -196,6 +196,8 @@ void layer_name_mount(struct layer *l, struct vfs_stop *stop);
 
 /* Adds the mount points, /tmp and the resolver's files. */
 err_t layer_furnish(struct layer *l);
+/* If the task of that mark is a member of a job, gives the layer the host names of that job. */
+err_t layer_name_members(struct layer *l, uint64_t task);
 /* Whether the system wrote this file of an environment, and the user has not changed it. */
 bool entry_is_generated(const struct layer *l, const struct entry *e);
 /* Brings /etc/resolv.conf up to date, unless the user has changed it. */

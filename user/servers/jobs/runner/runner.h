@@ -142,6 +142,7 @@ struct task {
     uint64_t stored_steps; /* records of its step log */
     handle_t layer;        /* see layer.c */
     char layer_image[SCHED_HASH_CHARS + 1];
+    handle_t membership;        /* see addresses.h */
     const char *item;           /* its line of --each, in PHASE_RUNNING */
     struct running_exec *execs; /* see exec.c */
     struct os_mutex checking;   /* held by a health check, which shares its layer, and while it is saved */

@@ -7,6 +7,7 @@
 #include <signal.h>
 #include <unistd.h>
 
+#include "runner/moves/addresses.h"
 #include "runner/moves/direct.h"
 #include "runner/moves/losses.h"
 #include "runner/steps/exec.h"
@@ -169,6 +170,7 @@ static void run(struct task *task)
     samples_finish(task);
     os_handle_close(task->process.control);
     os_handle_close(task->layer);
+    addresses_leave(task);
     steps_finish(task);
     notice_write(task, item);
     free(item);

@@ -11,6 +11,7 @@
 #include <abi/saved.h>
 #include <abi/share.h>
 #include <base/assert.h>
+#include <base/try.h>
 #include <idl/control.h>
 #include <idl/file.h>
 #include <idl/moves.h>
@@ -20,6 +21,7 @@
 #include <os/job.h>
 #include <signal.h>
 
+#include "addresses.h"
 #include "direct.h"
 
 #define STEP_MS    10000u
@@ -177,6 +179,7 @@ static err_t set_mark(struct task *task, uint64_t journal)
 static err_t prepare(struct task *task, const char *item)
 {
     ASSERT(!task->process.control); /* an earlier restore was abandoned */
+    TRY(addresses_join(task));
     err_t err = E_FULL;
     if (!scratch_make(task))
         err = task_launch(task, item);
