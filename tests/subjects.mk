@@ -78,7 +78,7 @@ TESTS_BY_PATH += \
   user/lib/control/jobs/%,user/lib/control/logs/%,user/lib/control/submit/%=units,jobs,slurm,access \
   user/bin/mover/nfs/%=site \
   user/bin/mover/%=units,sim,moves,checkpoints,linux-moves,releases \
-  lib/agent/%,user/bin/shoal/steps/%=units,sim,slurm,mpi,full-nodes \
+  lib/agent/%,user/bin/shoal/steps/%=units,sim,slurm,mpi,mpi-moves,full-nodes \
   user/bin/mpi-rank/%,user/lib/mpi/%=units,mpi,mpi-debian-13
 
 # Files and images.
@@ -147,7 +147,7 @@ TESTS_BY_PATH += \
   tests/system/programs/linux/%=linux,releases \
   tests/system/storage/database.sh=storage,linux,backup \
   tests/system/mpi/mpi_world.c=mpi,mpi-debian-13,debugging,parallel-io \
-  tests/system/support/mpi_images.py=mpi,mpi-debian-13,debugging,parallel-io,parallel-io-2 \
+  tests/system/support/mpi_images.py=mpi,mpi-moves,mpi-debian-13,debugging,parallel-io,parallel-io-2 \
   tests/system/support/io_%,tests/system/support/sleep_when_idle.c,tests/system/support/swmr.sh=parallel-io,parallel-io-2 \
   tests/system/support/science_%=science,science-2 \
   tests/system/support/apt_mirror.py=image-build,site \

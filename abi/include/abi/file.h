@@ -65,6 +65,9 @@ enum file_lock_type { FILE_UNLOCKED = 0, FILE_LOCK_SHARED = 1, FILE_LOCK_EXCLUSI
 
 #define FILE_OFFSET_OWN     UINT64_MAX
 #define FILE_OFFSET_NO_WAIT (UINT64_MAX - 1) /* of a pipe: E_AGAIN instead of waiting; E_INVALID before release 0.3 */
+/* For file.write on a pipe: writes nothing, and waits until an end has been read or polled for input. E_PIPE: all such
+ * ends were closed first. E_INVALID before release 0.8. */
+#define FILE_OFFSET_AWAIT_READER (UINT64_MAX - 2)
 /* RAW: no line editing, no ^C; a line feed that arrives is delivered as what the Enter key sends, a carriage return.
  * BINARY (with RAW): every byte passes unchanged, in both directions. */
 enum { TERMINAL_RAW = 1, TERMINAL_NO_ECHO = 2, TERMINAL_BINARY = 4 };

@@ -9,6 +9,7 @@
 #include <abi/recovery.h>
 #include <abi/saved.h>
 #include <abi/saved_net.h>
+#include <abi/saved_terminal.h>
 #include <abi/saved_watch.h>
 #include <abi/topology.h>
 
@@ -53,6 +54,7 @@ enum record_kind {
     RECORD_NET_FILE,    /* level 9. Of an endpoint of an NFS mount, in place of RECORD_FILE: struct saved_net_file */
     RECORD_IDENTITY,    /* level 9. Of a member of a job: struct member_identity */
     RECORD_UNSENT,      /* level 9. Of a stream between members: the bytes that its peer may lack */
+    RECORD_TERMINAL,    /* level 9. Of a side of a pseudo-terminal: struct saved_terminal. A master has RECORD_BYTES */
     RECORD_KINDS
 };
 
@@ -109,6 +111,7 @@ enum server_kind {
     TO_ERRORS,
     TO_CLUSTER,
     TO_REGISTRATION,
+    TO_TERMINALS, /* from level 9 on */
     SERVERS
 };
 

@@ -6,6 +6,7 @@
 #include <idl/socket.h>
 
 #include "connections.h"
+#include "terminals.h"
 
 static struct map by_badge; /* the new handles, by server and old badge */
 
@@ -160,8 +161,11 @@ void endpoints_restore(const struct map *members)
     IMAGE_EACH (const struct endpoint_record, e, RECORD_ENDPOINT, ANY_OWNER) {
         const struct saved_file *file = image_find(RECORD_FILE, record_of(e)->owner);
         const struct saved_process_handle *process = image_find(RECORD_PROCESS_HANDLE, record_of(e)->owner);
+        const struct saved_terminal *terminal = image_find(RECORD_TERMINAL, record_of(e)->owner);
         if (e->is_service)
             restored_set(record_of(e)->owner, restore_service(e));
+        else if (terminal)
+            note(e, terminal_restore(terminal));
         else if (file || process)
             note(e, file ? file_restore(e, file) : restore_process_handle(*process, members));
     }

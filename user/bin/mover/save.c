@@ -233,7 +233,7 @@ static bool is_repeatable(enum server_kind server, uint32_t op)
     if (server == TO_NAMES)
         return (moves_bytes && !waits_for_disk()) || op == NAMES_OP_OPEN || op == DIRECTORY_OP_OPEN_AT ||
                op == SPECIAL_OP_OPEN || op == FILE_OP_LOCK;
-    return server == TO_OUTPUT && moves_bytes;
+    return (server == TO_OUTPUT || server == TO_TERMINALS) && moves_bytes;
 }
 
 static const char *describe_wait(enum server_kind server, uint32_t op)

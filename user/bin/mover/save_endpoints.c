@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "connections.h"
+#include "terminals.h"
 
 #define PIPE_BYTES_MAX 65536u
 
@@ -300,19 +301,22 @@ static void save_endpoint(const struct object *o)
 {
     const uint64_t badge = o->info.endpoint.badge;
     const enum server_kind server = server_of(o->info.serial, badge);
-    const bool is_service = server > TO_PROCESSES || (server < TO_PROCESSES && (!badge || badge & BADGE_USER_ROLE));
+    const bool has_objects = server < TO_PROCESSES || server == TO_TERMINALS;
+    const bool is_service = has_objects ? !badge || badge & BADGE_USER_ROLE : server != TO_PROCESSES;
     struct answer a;
     if (server == SERVERS && nfs_endpoint_save(o))
         return;
-    if (server == SERVERS)
+    if (server == SERVERS || (server == TO_TERMINALS && mover.level < LEVEL_SAVED_TERMINALS))
         refuse_endpoint(o);
     IMAGE_ADD(RECORD_ENDPOINT, o->id, (&(struct endpoint_record){server, is_service, badge}));
     if (is_service)
         return;
     if (server == TO_PROCESSES && server_save(mover.control, SAVED_PROCESS_HANDLE, badge, 0, &a))
         image_add(RECORD_PROCESS_HANDLE, o->id, a.record, a.bytes);
-    else if ((server == TO_NAMES || server == TO_NET) && badge & WATCH_SET_BADGE)
+    else if ((server == TO_NAMES || server == TO_NET || server == TO_TERMINALS) && badge & WATCH_SET_BADGE)
         save_set(o);
+    else if (server == TO_TERMINALS)
+        terminal_save(o);
     else if (server == TO_NET)
         save_socket(o);
     else if (server == TO_DATA)
@@ -327,6 +331,7 @@ void endpoints_save(void)
     map_clear(&pipe_ends);
     map_clear(&pipe_ends_found);
     map_clear(&layers);
+    terminals_clear();
     claim_directory(mover.scratch);
     EACH_OBJECT (o)
         if (is_live_endpoint(o) && o->info.endpoint.badge && server_of(o->info.serial, 0) == TO_IMAGES)
@@ -338,6 +343,7 @@ void endpoints_save(void)
     EACH_OBJECT (o)
         if (is_live_endpoint(o))
             save_endpoint(o);
+    terminals_check();
     for (const struct map_entry *e = map_after(&pipe_ends, NULL); e; e = map_after(&pipe_ends, e))
         if (e->value && e->value != map_get(&pipe_ends_found, e->key[0], 0))
             try_again("has a pipe that leads out of the task");

@@ -167,7 +167,7 @@ static bool is_in_tree(uint64_t serial)
 static void save_notification(const struct object *o)
 {
     struct captured_handle own = {0};
-    static const enum server_kind pollable[] = {TO_NAMES, TO_NET, TO_PROCESSES};
+    static const enum server_kind pollable[] = {TO_NAMES, TO_NET, TO_PROCESSES, TO_TERMINALS};
     for (size_t i = 0; i < sizeof pollable / sizeof *pollable && o->info.holders > o->references; i++)
         if (server_for(pollable[i], OWNER_ADMIN))
             must(server_load(server_for(pollable[i], OWNER_ADMIN), (enum saved_kind)SAVED_LISTENER, o->id, NULL, 0,

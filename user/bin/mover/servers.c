@@ -27,6 +27,8 @@ static handle_t connect(enum server_kind server, uint32_t user)
                          &processes),
              "act for the task's owner");
         must(process_names(processes, DEADLINE_NEVER, &handle), "act for the task's owner");
+    } else if (server == TO_TERMINALS) { /* always with the owner's rights */
+        (void)process_terminals(mover.control, DEADLINE_NEVER, &handle);
     } else if (slots[server]) {
         handle = os_startup_handle((enum startup_handle)slots[server]);
     } else {
@@ -51,7 +53,7 @@ enum server_kind server_of(uint64_t serial, uint64_t badge)
     for (; server < SERVERS; server++) {
         if (!infos[server].serial)
             (void)os_handle_info(server_for(server, OWNER_ADMIN), &infos[server]);
-        bool any_badge = server <= TO_PROCESSES;
+        bool any_badge = server <= TO_PROCESSES || server == TO_TERMINALS;
         if (infos[server].serial == serial && (any_badge || infos[server].badge == badge))
             break;
     }

@@ -103,6 +103,12 @@ char **image_task_command(const struct sched_spec *spec, bool is_check, const ch
     return make_command(item, is_named && !is_check ? IMAGE_FRESH : IMAGE_NO_ENTRY_POINT, &own, options, words);
 }
 
+char **image_holder_command(const struct sched_spec *spec, const char *directory, char *const *words)
+{
+    const struct run_options options = {.directory = next_item(spec, SCHED_GIVEN_DIRECTORY, NULL) ? directory : NULL};
+    return make_command(next_item(spec, SCHED_IMAGE, NULL), IMAGE_NO_ENTRY_POINT, spec, options, words);
+}
+
 err_t image_reach_server(handle_t *service_out, handle_t *names_out)
 {
     if (process_names(os_startup_handle(STARTUP_CONTROL), DEADLINE_NEVER, names_out))

@@ -1,3 +1,4 @@
+#define _GNU_SOURCE
 #include <mpi/start.h>
 
 #include <abi/mounts.h>
@@ -12,7 +13,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #define SERVER_PROGRAM MOUNT_OUTSIDE "/lib/pmix-server"
@@ -57,11 +57,12 @@ bool mpi_set_world_variables(const struct mpi_world *world, char *const *words)
            (!is_in_image || exec_preload(EXEC_MPICH_LIBRARY));
 }
 
-/* The preloaded library recognizes the socket by SHOAL_PMI_INODE. */
+/* The preloaded library recognizes the socket by SHOAL_PMI_PEER. Unlike its inode number, that outlasts a move. */
 bool mpi_set_rank_variables(uint32_t rank, int socket, int fd)
 {
-    struct stat status;
-    return fstat(socket, &status) == 0 && set_number("SHOAL_PMI_INODE", status.st_ino) &&
+    struct ucred peer;
+    return getsockopt(socket, SOL_SOCKET, SO_PEERCRED, &peer, &(socklen_t){sizeof peer}) == 0 &&
+           set_number("SHOAL_PMI_PEER", (uint32_t)peer.pid) &&
            set_number("PMI_FD", (uint32_t)fd) && set_number("PMI_RANK", rank) && set_number("PMIX_RANK", rank);
 }
 

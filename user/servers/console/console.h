@@ -4,6 +4,7 @@
 
 #include "tty.h"
 
+#include <idl/capture.h>
 #include <idl/file.h>
 #include <idl/terminal.h>
 #include <os/serve.h>
@@ -87,6 +88,9 @@ err_t terminal_make(uint32_t number);
 err_t terminal_publish(uint32_t number);
 void terminal_closed(uint64_t badge);
 void terminal_send_signals(struct terminal *t, uint32_t events);
+
+/* saved.c */
+extern const struct capture_server capture_handlers;
 
 /* line.c: starts the threads of a line. */
 err_t line_start(struct line *line);

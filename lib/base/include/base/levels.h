@@ -80,6 +80,7 @@
 /* Not yet released. */
 #define LEVEL_WRITE_TERMS   9u /* every file server obeys the term in an inode */
 #define LEVEL_STEP_AGENTS   9u /* every node has the agent that starts the ranks of a step */
+#define LEVEL_SAVED_TERMINALS 9u /* a checkpoint holds pseudo-terminals */
 #define LEVEL_SITE_PATHS    9u /* the record of an NFS mount has further options, such as a second path */
 #define LEVEL_SAVED_NFS     9u /* a checkpoint holds open files on NFS, and every node records the first change there */
 #define LEVEL_CLUSTER_LOCKS 9u /* the cluster decides between the locks of an NFS mount */

@@ -1,7 +1,7 @@
 /* A Linux library that mpi-rank preloads, against two faults of MPICH's MPI_Finalize that Linux has too. */
+#define _GNU_SOURCE
 #include <stdlib.h>
 #include <sys/socket.h>
-#include <sys/stat.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
@@ -16,14 +16,14 @@ void *ucp_disconnect_nb(void *endpoint)
     return NULL;
 }
 
-/* MPI_Finalize shuts the PMI socket down, though the next program of the rank's script needs it. Older C libraries
- * have no symbol for fstat(). */
+/* MPI_Finalize shuts the PMI socket down, though the next program of the rank's script needs it. */
 int shutdown(int fd, int how)
 {
-    struct stat status;
-    const char *number = getenv("PMI_FD"), *inode = getenv("SHOAL_PMI_INODE");
-    if (number && inode && fd == strtol(number, NULL, 10) && syscall(SYS_fstat, fd, &status) == 0 &&
-        S_ISSOCK(status.st_mode) && status.st_ino == strtoull(inode, NULL, 10))
+    struct ucred peer;
+    const char *number = getenv("PMI_FD"), *pid = getenv("SHOAL_PMI_PEER");
+    if (number && pid && fd == strtol(number, NULL, 10) &&
+        getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &peer, &(socklen_t){sizeof peer}) == 0 &&
+        peer.pid == strtol(pid, NULL, 10))
         return 0;
     return (int)syscall(SYS_shutdown, fd, how);
 }

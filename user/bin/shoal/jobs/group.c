@@ -1,17 +1,24 @@
 /* Several foreground programs at once. A second thread receives their output and passes it on by whole lines. A program
  * is awaited once both its streams are closed, so a running one costs no thread and no pending call. */
+#define _GNU_SOURCE
+#include <base/assert.h>
 #include <base/try.h>
 #include <cli/lines.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <idl/control.h>
 #include <jobs/sink.h>
 #include <os/serve.h>
 #include <os/sync.h>
 #include <pthread.h>
+#include <shoal/fd.h>
+#include <sys/epoll.h>
+#include <unistd.h>
 
 #include "jobs.h"
 
 #define LINE_BYTES_MAX 65536u /* a longer line may be split */
+#define EVENTS_MAX     64
 
 struct member;
 
@@ -21,6 +28,7 @@ struct stream {
     struct lines own; /* with a file of its own */
     char *partial;
     size_t used;
+    int pipe; /* after group_use_pipes(): the end for reading */
 };
 
 struct member {
@@ -32,7 +40,9 @@ struct member {
 };
 
 static struct {
+    bool is_ready, uses_pipes;
     handle_t endpoint;
+    int events; /* of the pipes */
     struct lines lines[2];
     struct os_mutex lock;
     struct os_cond changed;
@@ -140,6 +150,50 @@ static void *output_thread(void *unused)
     exit(fail("cannot receive output: %s", os_error_text(os_serve(&server))));
 }
 
+/* A program whose output cannot be written finds its pipe closed. */
+static void read_pipe(struct stream *stream)
+{
+    static char block[LINE_BYTES_MAX];
+    const ssize_t got = read(stream->pipe, block, sizeof block);
+    if ((got < 0 && errno == EINTR) || (got > 0 && on_write((uint64_t)stream, block, (uint32_t)got) == E_OK))
+        return;
+    (void)epoll_ctl(group.events, EPOLL_CTL_DEL, stream->pipe, NULL);
+    close(stream->pipe);
+    on_closed(NULL, (uint64_t)stream);
+}
+
+static void *pipes_thread(void *unused)
+{
+    for (;;) {
+        struct epoll_event ready[EVENTS_MAX];
+        const int count = epoll_wait(group.events, ready, EVENTS_MAX, -1);
+        if (count < 0 && errno != EINTR)
+            exit(fail("cannot receive output: %s", strerror(errno)));
+        for (int i = 0; i < count; i++)
+            read_pipe(ready[i].data.ptr);
+    }
+    return NULL;
+}
+
+/* Returns the end for writing. */
+static handle_t open_stream(struct stream *stream)
+{
+    int ends[2];
+    handle_t end;
+    if (!group.uses_pipes) {
+        if (sink_open(group.endpoint, (uint64_t)stream, &end))
+            exit(fail("out of memory"));
+        return end;
+    }
+    if (pipe2(ends, O_CLOEXEC) != 0 || os_handle_dup(shoal_fd_handle(ends[1]), RIGHTS_ALL, &end))
+        exit(fail("no pipe for the output of task %u: %s", stream->member->serial - 1, strerror(errno)));
+    close(ends[1]);
+    stream->pipe = ends[0];
+    if (epoll_ctl(group.events, EPOLL_CTL_ADD, ends[0], &(struct epoll_event){EPOLLIN, {.ptr = stream}}) != 0)
+        exit(fail("cannot receive output: %s", strerror(errno)));
+    return end;
+}
+
 static void group_init(void)
 {
     pthread_t thread;
@@ -147,9 +201,20 @@ static void group_init(void)
     group.lines[1].out = stderr;
     setvbuf(stdout, NULL, _IOFBF, 16384);
     setvbuf(stderr, NULL, _IOFBF, 4096);
-    if (os_create(os_budget(), OBJECT_ENDPOINT, 0, 0, 0, &group.endpoint) ||
-        pthread_create(&thread, NULL, output_thread, NULL) != 0)
+    if (group.uses_pipes) {
+        group.events = epoll_create1(EPOLL_CLOEXEC);
+        group.is_ready = group.events >= 0;
+    } else {
+        group.is_ready = os_create(os_budget(), OBJECT_ENDPOINT, 0, 0, 0, &group.endpoint) == E_OK;
+    }
+    if (!group.is_ready || pthread_create(&thread, NULL, group.uses_pipes ? pipes_thread : output_thread, NULL) != 0)
         exit(fail("out of memory"));
+}
+
+void group_use_pipes(void)
+{
+    ASSERT(!group.is_ready);
+    group.uses_pipes = true;
 }
 
 void group_redirect(int fd, FILE *file)
@@ -164,7 +229,7 @@ void group_divert(group_taker *taker)
 
 void group_prepare(struct group_launch *l, const char *label, char **words)
 {
-    if (!group.endpoint)
+    if (!group.is_ready)
         group_init();
     struct member *m = l->member = resize(NULL, sizeof *m);
     *m = (struct member){
@@ -173,8 +238,7 @@ void group_prepare(struct group_launch *l, const char *label, char **words)
     for (int i = 0; i < 2; i++) {
         m->streams[i].own.out = group.next_files[i];
         group.next_files[i] = NULL;
-        if (sink_open(group.endpoint, (uint64_t)&m->streams[i], &l->streams[i]))
-            exit(fail("out of memory"));
+        l->streams[i] = open_stream(&m->streams[i]);
     }
     start_options.output = l->streams[0];
     start_options.errors = l->streams[1];

@@ -134,6 +134,17 @@ void allocation_enter(uint32_t node);
  * it. `waits` runs if it does not start at once. An interrupting signal stops the job and ends the process. */
 err_t allocation_acquire(struct sched_draft *draft, const char *program, void (*waits)(uint64_t job));
 
+/* ---- members.c: the job whose members are saved together, if this process is in one ---- */
+
+#define MOVABLE_VARIABLE "SHOAL_MOVABLE" /* is set in a movable task */
+
+uint32_t members_count(void); /* 0: it is in none */
+uint32_t members_own(void);
+uint32_t members_address(uint32_t index); /* in network order */
+bool members_have_address(uint32_t address);
+/* Fills in slurm_members. */
+void members_replace_nodes(void);
+
 /* ---- foreground programs ---- */
 
 /* run.c. A single word with a blank is a command line, unless it is the path of a file. */
@@ -161,6 +172,8 @@ void group_redirect(int fd, FILE *file);
 /* From now on, whole lines that have no file of their own go to a function, without a label. It may block. */
 typedef void group_taker(uint32_t position, int fd, const char *bytes, size_t count);
 void group_divert(group_taker *taker);
+/* Before the first program: the streams are pipes, which a checkpoint can hold. */
+void group_use_pipes(void);
 uint32_t group_running(void);
 /* Whether one has closed its streams and is still to be awaited. */
 bool group_has_closed(void);

@@ -3,7 +3,8 @@
  * step.
  *
  * With --hold it is a rank that only holds its node. It ends when rank 0 does. The rank 0 of an interactive allocation
- * holds too, and ends with its caller's status. */
+ * holds too, and ends with its caller's status. With --member it is the holder of steps/holder.h instead, which only the
+ * scheduler ends. */
 #include <cli/exec.h>
 #include <control/ends.h>
 #include <control/processes.h>
@@ -25,6 +26,7 @@
 #include "inherited.h"
 #include "own_output.h"
 #include "slurm/submit/waiting.h"
+#include "steps/holder.h"
 
 #define STATUS_NOT_STARTED 126
 #define FIND_MS            10000u
@@ -36,7 +38,7 @@ struct start {
     char **variables; /* that override those of the file */
     size_t variable_count;
     uint64_t caller;
-    bool appends, awaits_nodes, is_slurm, is_step, holds, leads_session;
+    bool appends, awaits_nodes, is_slurm, is_step, holds, is_member, leads_session;
     bool is_own[3]; /* of the streams; see own_output.h */
 };
 
@@ -143,6 +145,17 @@ static void provide_temporary_directory(void)
         return;
     fail("warning: TMPDIR is /tmp, since %s cannot be %s: %s", path, exists ? "written" : "created", strerror(errno));
     set_variable("TMPDIR", "/tmp");
+}
+
+/* A member may have moved since its start. */
+static void name_members(void)
+{
+    uint32_t nodes[SCHED_MEMBERS_MAX];
+    members_replace_nodes();
+    for (uint32_t index = 0; index < members_count(); index++)
+        nodes[index] = index + 1;
+    set_variable("SLURM_JOB_NODELIST", "%s", slurm_node_list(nodes, members_count()));
+    set_variable("SLURM_NODELIST", "%s", getenv("SLURM_JOB_NODELIST"));
 }
 
 /* ---- streams ---- */
@@ -321,11 +334,14 @@ int task_start_run(int argc, char **argv)
         CLI_FLAG("session", 0, &s.leads_session),
         CLI_FLAG("check-directory", 0, &checks_directory),
         CLI_FLAG("hold", 0, &s.holds),
+        CLI_FLAG("member", 0, &s.is_member),
         CLI_NUMBER("caller", 0, &s.caller, 1, UINT64_MAX),
         CLI_END,
     };
     if (!parse_words(argv + 1, task_options, CLI_OPTIONS_FIRST, 0, CLI_ANY) || s.holds == (parsed.count > 0))
         return usage();
+    if (s.holds && s.is_member)
+        holder_run();
     if (s.holds)
         return hold(s.caller);
     if (s.leads_session)
@@ -357,6 +373,8 @@ int task_start_run(int argc, char **argv)
         slurm_set_batch_variables(&values, allocation);
     if (s.is_slurm && s.partition) /* an update may have changed it */
         set_variable("SLURM_JOB_PARTITION", "%s", slurm_partition_on(s.partition, slurm_own_node()));
+    if (s.is_slurm && members_count())
+        name_members();
     inherited_drop_sockets();
     if (s.is_slurm || s.is_step)
         provide_temporary_directory();

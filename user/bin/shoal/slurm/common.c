@@ -256,6 +256,8 @@ bool slurm_users_have(const char *list, uint32_t user)
 
 /* ---- nodes ---- */
 
+struct slurm_members slurm_members;
+
 static const struct cluster_status *own_status(void)
 {
     static struct cluster_status status;
@@ -271,7 +273,21 @@ const char *slurm_cluster_name(void)
 
 uint32_t slurm_own_node(void)
 {
+    if (slurm_members.count)
+        return slurm_members.own + 1;
     return own_status()->node;
+}
+
+uint32_t slurm_cluster_node(uint32_t node)
+{
+    return node && node <= slurm_members.count ? slurm_members.hosts[node - 1].node : node;
+}
+
+const char *slurm_node_name(uint32_t node)
+{
+    if (!slurm_members.count)
+        return control_node_name_text(control(), node);
+    return node && node <= slurm_members.count ? slurm_members.hosts[node - 1].name : "";
 }
 
 const char *slurm_own_node_name(void)
@@ -287,7 +303,7 @@ const char *slurm_node_list(const uint32_t *nodes, uint32_t count)
     const char *names[CLUSTER_NODES_MAX];
     char removed[CLUSTER_NODES_MAX][sizeof "node4294967295"];
     for (uint32_t i = 0; i < count; i++) {
-        names[i] = control_node_name_text(control(), nodes[i]);
+        names[i] = slurm_node_name(nodes[i]);
         if (!names[i][0]) {
             snprintf(removed[i], sizeof removed[i], "node%u", nodes[i]);
             names[i] = removed[i];
@@ -308,7 +324,7 @@ static uint32_t node_named(const char *name)
 {
     static uint32_t last = 1;
     for (uint32_t tried = 0; tried < CLUSTER_NODES_MAX; tried++, last = last % CLUSTER_NODES_MAX + 1)
-        if (strcmp(control_node_name_text(control(), last), name) == 0)
+        if (strcmp(slurm_node_name(last), name) == 0)
             return last;
     slurm_die("Invalid node name specified: %s", name);
 }

@@ -11,6 +11,7 @@
  * The commands are short-lived. A function that finds an error prints it in Slurm's format and exits. */
 #pragma once
 
+#include <abi/members.h>
 #include <control/ends.h>
 #include <control/listing.h>
 #include <control/queue.h>
@@ -80,6 +81,14 @@ bool slurm_users_have(const char *list, uint32_t user);
 /* The ids of a list, which may be NULL. They last until a call with another list. */
 const uint32_t *slurm_read_users(const char *list, uint32_t *count_out);
 const char *slurm_cluster_name(void);
+/* While `count` is not 0, a job's members stand in for the cluster's nodes in the functions below and in
+ * slurm_own_node(). A member's node number is its index plus 1, wherever it runs. */
+extern struct slurm_members {
+    uint32_t count, own;
+    const struct member_host *hosts;
+} slurm_members;
+const char *slurm_node_name(uint32_t node); /* empty: there is no such node */
+uint32_t slurm_cluster_node(uint32_t node);   /* for a member, the node on which it has started */
 const char *slurm_own_node_name(void);
 /* A brief_text() such as node[1-3]. */
 const char *slurm_node_list(const uint32_t *nodes, uint32_t count);

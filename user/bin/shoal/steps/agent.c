@@ -40,19 +40,6 @@ static void *receive_thread(void *unused)
     return NULL;
 }
 
-static void send_fully(const char *data, size_t bytes)
-{
-    while (bytes) {
-        const ssize_t sent = write(LINK_UP_FD, data, bytes);
-        if (sent < 0 && errno == EINTR)
-            continue;
-        if (sent <= 0)
-            _exit(1);
-        data += sent;
-        bytes -= (size_t)sent;
-    }
-}
-
 static void *send_thread(void *unused)
 {
     static char block[LINK_BYTES];
@@ -62,7 +49,8 @@ static void *send_thread(void *unused)
         const size_t bytes = agent_take_output(member.agent, AGENT_PARENT, block, sizeof block);
         may_exit = agent_may_exit(member.agent);
         member_unlock();
-        send_fully(block, bytes);
+        if (!steps_write(LINK_UP_FD, block, bytes))
+            _exit(1);
     }
     _exit(0);
 }
@@ -73,6 +61,13 @@ static void report_demand(struct agent_demand demand)
 {
     member_lock();
     agent_report_demand(member.agent, demand);
+    member_unlock();
+}
+
+static void stop_reader(uint32_t index)
+{
+    member_lock();
+    ranks_stop(index, 1, "task %u cannot read the standard input", world.numbers.at[index]);
     member_unlock();
 }
 
@@ -181,13 +176,14 @@ int step_agent_run(int argc, char **argv)
         fcntl(LINK_UP_FD, F_SETFD, FD_CLOEXEC) != 0)
         return fail("only `srun` and `run --mpi` start this program"), STATUS_USAGE;
     await_plan();
+    steps_allow_many_descriptors();
     const struct rank_source *source = member.details.is_of_job ? &job_ranks : &own_ranks;
     ranks_init(source);
     children_start(argv + 2, NULL);
     steps_start_thread(receive_thread, NULL);
     steps_start_thread(send_thread, NULL);
     if (member.details.input == STEP_INPUT_FILE || member.details.input == STEP_INPUT_STREAM)
-        input_readers_start(&member.details, &world.numbers, report_demand);
+        input_readers_start(&member.details, &world.numbers, report_demand, stop_reader);
     const bool starts = !member.details.is_of_srun || prepare_for_srun();
     if (starts)
         source->start(argv + 2);

@@ -4,13 +4,13 @@
 
 #include <wire/wire.h>
 
-#define NUMBERS_BYTES 36u
+#define NUMBERS_BYTES 38u
 #define TEXTS(d)                                                                                                       \
     {                                                                                                                  \
         &(d)->world, &(d)->image, &(d)->files[0], &(d)->files[1], &(d)->files[2], &(d)->programs                       \
     }
 
-enum { IS_OF_SRUN = 1, JOINS_LAYER = 2, APPENDS = 4, HAS_SCRATCH = 8, HAS_TERMINAL = 16, IS_OF_JOB = 32 };
+enum { IS_OF_SRUN = 1, JOINS_LAYER = 2, APPENDS = 4, HAS_SCRATCH = 8, HAS_TERMINAL = 16, IS_OF_JOB = 32, IS_SAVED = 64 };
 
 static uint16_t flags_of(const struct step_details *d)
 {
@@ -27,6 +27,8 @@ static uint16_t flags_of(const struct step_details *d)
         flags |= HAS_TERMINAL;
     if (d->is_of_job)
         flags |= IS_OF_JOB;
+    if (d->is_saved)
+        flags |= IS_SAVED;
     return flags;
 }
 
@@ -50,6 +52,7 @@ void details_encode(const struct step_details *d, struct agent_plan *plan)
         if (*texts[i])
             wire_put_bytes(&w, *texts[i], strlen(*texts[i]) + 1);
     }
+    wire_put_u16(&w, d->first_port);
     ASSERT(!w.failed && w.used == bytes);
     plan->details = w.to;
     plan->details_bytes = bytes;
@@ -73,6 +76,7 @@ bool details_decode(const struct agent_plan *plan, struct step_details *d)
                                .has_scratch = flags & HAS_SCRATCH,
                                .has_terminal = flags & HAS_TERMINAL,
                                .is_of_job = flags & IS_OF_JOB,
+                               .is_saved = flags & IS_SAVED,
                                .input = (enum step_input)input};
     d->label_width = wire_get_u32(&r);
     d->input_offset = wire_get_u64(&r);
@@ -82,5 +86,7 @@ bool details_decode(const struct agent_plan *plan, struct step_details *d)
     d->id = wire_get_u32(&r);
     for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
         *texts[i] = get_text(&r);
+    if (d->is_saved)
+        d->first_port = wire_get_u16(&r);
     return !r.failed && input <= STEP_INPUT_STREAM;
 }

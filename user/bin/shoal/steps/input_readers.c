@@ -1,16 +1,21 @@
 /* The copies of the standard input that the ranks of one node read. The rules are in input.h. */
+#define _GNU_SOURCE
 #include "input.h"
 
 #include <abi/file.h>
 #include <base/assert.h>
+#include <errno.h>
+#include <fcntl.h>
 #include <jobs/sink.h>
 #include <os/serve.h>
 #include <os/sync.h>
 #include <os/watch.h>
+#include <shoal/fd.h>
 #include <sys/param.h>
 #include <unistd.h>
 
 #define CACHED_BLOCKS (INPUT_RING_BYTES / INPUT_BLOCK_BYTES)
+#define FEED_BYTES    16384u
 #define DETACHED      AGENT_NO_READER /* as a position: the rank has closed its input, or was left behind */
 
 struct reading {
@@ -26,9 +31,12 @@ static struct {
     struct reader {
         uint64_t position;
         struct watch_source watchers;
+        int pipe; /* of a movable task: the end for writing */
     } * readers; /* by index; a badge is the index plus 1 */
     const agent_ranks *ranks;
     void (*note)(struct agent_demand demand);
+    void (*stop)(uint32_t index);
+    struct os_cond supplied;
     uint64_t patient_until;
     struct reading *waiting;
     char *ring;
@@ -38,7 +46,7 @@ static struct {
     } blocks[CACHED_BLOCKS]; /* of a file */
     uint64_t end;            /* how much of the stream has been read */
     uint32_t wanted;         /* bytes beyond that */
-    bool is_file, has_ended;
+    bool is_file, has_ended, has_pipes;
     err_t error;
 } input;
 
@@ -124,18 +132,26 @@ static void answer_waiting(void)
         *link = r->next;
         free(r);
     }
-    os_signal(input.arrival, 1);
+    if (input.has_pipes)
+        os_cond_broadcast(&input.supplied);
+    else
+        os_signal(input.arrival, 1);
 }
 
 /* ---- the ranks' requests ---- */
 
-static void unlock_changed(void)
+static void note_demand(void)
 {
     struct agent_demand demand = {.at = input.end, .bytes = input.wanted, .slowest = DETACHED};
     for (size_t i = 0; !input.is_file && i < input.ranks->count; i++)
         demand.slowest = MIN(demand.slowest, input.readers[i].position);
     if (!input.is_file)
         input.note(demand);
+}
+
+static void unlock_changed(void)
+{
+    note_demand();
     os_mutex_unlock(&input.lock);
 }
 
@@ -226,6 +242,69 @@ static void *serve_thread(void *unused)
     slurm_die("cannot pass on the standard input: %s", os_error_text(err));
 }
 
+/* ---- pipes ---- */
+
+/* Blocks. `*count_out` is 0 at the end of the input. */
+static err_t take(uint32_t index, char block[FEED_BYTES], uint32_t *count_out)
+{
+    const char *bytes = "";
+    os_mutex_lock(&input.lock);
+    while (!is_ready(&input.readers[index])) {
+        input.wanted = INPUT_BLOCK_BYTES;
+        note_demand();
+        (void)os_cond_wait(&input.supplied, &input.lock, DEADLINE_NEVER);
+    }
+    *count_out = FEED_BYTES;
+    const err_t err = peek(index, &bytes, count_out);
+    if (!err) {
+        memcpy(block, bytes, *count_out);
+        input.readers[index].position += *count_out;
+    }
+    unlock_changed();
+    return err;
+}
+
+/* False: the rank has closed its input unread. */
+static bool await_reader(int pipe)
+{
+    uint32_t written;
+    return file_write(shoal_fd_handle(pipe), DEADLINE_NEVER, FILE_OFFSET_AWAIT_READER, "", 0, &written) != E_PIPE;
+}
+
+/* A rank that is being ended keeps its pipe, so that it does not take the error for the end of the input. */
+static void *feed_thread(void *argument)
+{
+    char block[FEED_BYTES];
+    struct reader *reader = argument;
+    const uint32_t index = (uint32_t)(reader - input.readers);
+    err_t err = E_OK;
+    for (bool goes_on = await_reader(reader->pipe); goes_on;) {
+        uint32_t count;
+        err = take(index, block, &count);
+        goes_on = !err && count && steps_write(reader->pipe, block, count);
+    }
+    if (err)
+        input.stop(index);
+    else
+        close(reader->pipe);
+    os_mutex_lock(&input.lock);
+    reader->position = DETACHED;
+    unlock_changed();
+    return NULL;
+}
+
+static handle_t open_pipe(uint32_t index)
+{
+    int ends[2];
+    handle_t copy;
+    if (pipe2(ends, O_CLOEXEC) != 0 || os_handle_dup(shoal_fd_handle(ends[0]), RIGHTS_ALL, &copy))
+        slurm_die("no pipe for the input of task %u: %s", input.ranks->at[index], strerror(errno));
+    close(ends[0]);
+    input.readers[index].pipe = ends[1];
+    steps_start_thread(feed_thread, &input.readers[index]);
+    return copy;
+}
+
 /* ---- a stream ---- */
 
 static void supply(const void *data, size_t bytes)
@@ -267,17 +346,21 @@ const struct input_outlet input_readers = {supply, end, leave_late_readers};
 /* ---- starting ---- */
 
 void input_readers_start(const struct step_details *details, const agent_ranks *ranks,
-                         void (*note)(struct agent_demand demand))
+                         void (*note)(struct agent_demand demand), void (*stop)(uint32_t index))
 {
     input.is_file = details->input == STEP_INPUT_FILE;
     input.ranks = ranks;
     input.note = note;
+    input.stop = stop;
+    input.has_pipes = details->is_saved;
     input.patient_until = DEADLINE_NEVER;
     if (input.is_file)
         input.ring = resize(NULL, INPUT_RING_BYTES);
     input.readers = resize(NULL, ranks->count * sizeof *input.readers);
     for (size_t i = 0; i < ranks->count; i++)
         input.readers[i] = (struct reader){.position = details->input_offset};
+    if (input.has_pipes)
+        return;
     if (os_create(os_budget(), OBJECT_ENDPOINT, 0, 0, 0, &input.endpoint) ||
         os_create(os_budget(), OBJECT_NOTIFICATION, 0, 0, 0, &input.arrival))
         slurm_die("out of memory");
@@ -286,9 +369,12 @@ void input_readers_start(const struct step_details *details, const agent_ranks *
 
 handle_t input_readers_open(uint32_t index)
 {
-    handle_t copy = HANDLE_NONE;
-    if (input.endpoint && !(input.is_file && input.ranks->at[index] == 0) &&
-        sink_open(input.endpoint, index + 1, &copy))
+    handle_t copy;
+    if (!input.readers || (input.is_file && input.ranks->at[index] == 0))
+        return HANDLE_NONE;
+    if (input.has_pipes)
+        return open_pipe(index);
+    if (sink_open(input.endpoint, index + 1, &copy))
         slurm_die("out of memory");
     return copy;
 }

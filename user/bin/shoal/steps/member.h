@@ -1,8 +1,7 @@
 /* What the root and an agent have in common: the state of the protocol with its lock, and the links to the children.
  *
- * A link is a pair of streams that the parent serves and the child has as descriptors. Between nodes they travel as
- * remote calls, so they are encrypted. A child is attached to its parent, and its ranks are in its process tree. So
- * whoever ends takes its whole subtree with it, and whoever is frozen stops renewing it. */
+ * A link is a pair of streams that the child has as descriptors (links.h). A child is attached to its parent or ends
+ * with its link, and its ranks are in its process tree. So whoever ends takes its whole subtree with it. */
 #pragma once
 
 #include <os/sync.h>
@@ -36,7 +35,7 @@ void member_interrupt(enum member_need need);
 
 /* ---- children.c ---- */
 
-/* Hooks of the root, which run on the thread that serves the links. */
+/* Hooks of the root, which run on the threads of the links. */
 struct children_hooks {
     void (*received)(void);          /* with the lock, after a child's bytes or its end */
     void (*notified)(uint64_t bits); /* of children_notify(), without the lock */
@@ -45,7 +44,9 @@ struct children_hooks {
 
 /* Starts this member's children with this process's present variables and directory, and does not wait for them. */
 void children_start(char **words, const struct children_hooks *hooks);
+/* The command of an agent that enters `image`, unless that is NULL. The caller frees the vector. */
+char **children_command(const char *image, char *const *program);
 /* A signal handler may call it. Bits 1 to 31 are the caller's. */
 void children_notify(uint64_t bits);
-/* For member.c, with the lock: wakes the thread that serves the links, if it has work. */
+/* For member.c, with the lock: wakes the threads of the links that have work. */
 void children_wake(void);

@@ -191,6 +191,8 @@ static err_t start_rank(uint32_t index, handle_t service, char **program)
     group_prepare(&l, d->label_width ? brief_text("%*u", (int)d->label_width, number) : "", start_options.command);
     free(start_options.command);
     l.launch.spawn.handles[STARTUP_ROOT] = shoal_root();
+    if (d->is_saved) /* the task may be suspended meanwhile */
+        l.launch.spawn.deadline = DEADLINE_NEVER;
     if (d->world)
         os_spawn_fd(&l.launch.spawn, PMI_FD, shoal_fd_handle(socket));
     const err_t err = launch(index, &l);
@@ -218,10 +220,12 @@ static void prepare_node(char **program)
         slurm_die("/dev/null: %s", strerror(errno));
     if (d->world && !mpi_set_world_variables(pmi_start(program), program))
         slurm_die("cannot set the variables of MPI: %s", strerror(errno));
-    if (d->has_terminal && plan->sites->node != d->root_node &&
+    if (d->has_terminal && !d->is_saved && plan->sites->node != d->root_node &&
         os_create(os_budget(), OBJECT_NOTIFICATION, 0, 0, 0, &ranks.stops) == E_OK)
         steps_start_thread(stops_thread, NULL);
     group_divert(take_output);
+    if (d->is_saved)
+        group_use_pipes();
     ranks.idle_reapers = 1;
     steps_start_thread(reap_thread, NULL);
 }

@@ -5,7 +5,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <sys/epoll.h>
-#include <sys/resource.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -111,10 +110,7 @@ static bool watch(int socket, uint32_t index)
 const struct mpi_world *pmi_start(char **words)
 {
     static struct mpi_world mpi;
-    struct rlimit descriptors;
     mpi = (struct mpi_world){.name = world.name, .size = agent_plan(member.agent)->layout.ranks};
-    if (getrlimit(RLIMIT_NOFILE, &descriptors) == 0)
-        (void)setrlimit(RLIMIT_NOFILE, &(struct rlimit){descriptors.rlim_max, descriptors.rlim_max});
     pmi.all = resize(NULL, world.numbers.count * sizeof *pmi.all);
     for (size_t index = 0; index < world.numbers.count; index++)
         pmi.all[index] = (struct connection){.socket = -1};

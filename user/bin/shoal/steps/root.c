@@ -1,4 +1,5 @@
 /* The root of a step: it starts the first agents, prints the output, and stands in for the ranks in job control. */
+#include "holder.h"
 #include "input.h"
 #include "member.h"
 
@@ -20,7 +21,7 @@ static struct {
     struct lines lines[2];
     FILE *unflushed; /* NULL: neither stream has bytes in its buffer */
     size_t unflushed_bytes;
-    int stop_signal; /* that this process takes once the children have it; for the thread that serves the links */
+    int stop_signal; /* that this process takes once the children have it; for the thread of the hooks */
 } root;
 
 bool steps_have_agents(void)
@@ -28,8 +29,10 @@ bool steps_have_agents(void)
     return !shoal_level_is_below(LEVEL_STEP_AGENTS);
 }
 
-struct agent_site steps_site(uint32_t node)
+struct agent_site steps_site(uint32_t node, bool is_saved)
 {
+    if (is_saved)
+        return (struct agent_site){.node = node, .allocation = slurm_members.count ? node - 1 : 0};
     const struct control_allocation *allocation = allocation_current();
     const struct task_row *task = allocation ? control_allocation_rank(allocation, node) : NULL;
     if (!task)
@@ -160,6 +163,8 @@ void root_start_at(const struct agent_layout *layout, struct agent_site *sites, 
     struct agent_plan plan = {.layout = *layout, .branches = branches(), .count = layout->positions, .sites = sites};
     details.root_node = slurm_own_node();
     details.has_terminal = has_terminal();
+    if (details.is_saved && plan.count > plan.branches && sites[0].allocation)
+        details.first_port = holder_start_for_root();
     details_encode(&details, &plan);
     member.details = details;
     member.agent = agent_new_root(&plan);
@@ -178,7 +183,7 @@ void root_start(const struct agent_layout *layout, const uint32_t *nodes, struct
 {
     struct agent_site *sites = resize(NULL, layout->positions * sizeof *sites);
     for (uint32_t i = 0; i < layout->positions; i++)
-        sites[i] = steps_site(nodes[i]);
+        sites[i] = steps_site(nodes[i], details.is_saved);
     root_start_at(layout, sites, details, words);
     free(sites);
 }

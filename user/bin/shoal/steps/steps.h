@@ -25,6 +25,8 @@ struct step_details {
     const char *image;    /* the hash of the one in which the agents run */
     bool joins_layer;     /* the agent on the root's node does not share the root's writable layer */
     bool has_terminal;    /* which can stop a rank */
+    bool is_saved;        /* the step runs in movable tasks. The `allocation` of a site is then its member's number */
+    uint16_t first_port;  /* see rule 6 in holder.h */
     uint32_t label_width; /* 0: no labels */
     enum step_input input;
     uint64_t input_offset;
@@ -38,6 +40,12 @@ struct step_details {
     bool appends, has_scratch;
 };
 
+/* ---- descriptors.c ---- */
+
+/* Blocks. False: not all bytes could be written. */
+bool steps_write(int fd, const void *data, size_t bytes);
+void steps_allow_many_descriptors(void);
+
 /* ---- details.c ---- */
 
 void details_encode(const struct step_details *details, struct agent_plan *plan);
@@ -49,7 +57,7 @@ bool details_decode(const struct agent_plan *plan, struct step_details *details_
 /* False: some nodes may lack the agent, since an upgrade is not finalized. */
 bool steps_have_agents(void);
 /* A node as a part of the current allocation, if there is one. */
-struct agent_site steps_site(uint32_t node);
+struct agent_site steps_site(uint32_t node, bool is_saved);
 /* A name for `details.world` that no other step has. */
 const char *steps_world_name(const char *kind);
 

@@ -31,6 +31,8 @@ err_t polls_poll(struct request *r, const struct file_poll_in *in, struct file_p
     if (!file)
         return E_BAD_HANDLE;
     ring_server_expect(r->badge, in->events, in->notification != HANDLE_NONE);
+    if (file->kind == OPEN_PIPE && in->events & POLL_READABLE)
+        pipes_note_demand(file);
     if (file->kind == OPEN_PIPE)
         out->ready = pipes_ready(file, in->events);
     else
@@ -42,6 +44,8 @@ err_t polls_watch(struct request *r, const struct file_watch_in *in, struct file
 {
     struct open_file *file = open_of_badge(r->badge);
     ring_server_expect(r->badge, in->events, true);
+    if (file && file->kind == OPEN_PIPE && in->events & POLL_READABLE)
+        pipes_note_demand(file);
     return !file ? E_BAD_HANDLE : source_of(file) ? watch_serve(source_of(file), r, in, out) : E_NOT_SUPPORTED;
 }
 

@@ -138,7 +138,7 @@ err_t pipes_open_ahead(const struct open_file *file, handle_t *end_out)
 static struct waiter *waiter_first(uint32_t pipe, bool reader)
 {
     struct waiter *w = pipe_states[pipe].first_waiter;
-    while (w && (w->op == WAITER_OPEN || waiter_reads(w) != reader))
+    while (w && (w->op == WAITER_OPEN || w->op == WAITER_DEMAND || waiter_reads(w) != reader))
         w = w->next;
     return w;
 }
@@ -213,6 +213,38 @@ void pipes_drop_cancelled(void)
         os_handle_close(w->reply);
         waiter_free(w);
     }
+}
+
+/* ---- FILE_OFFSET_AWAIT_READER ---- */
+
+static void answer_demand_waiters(struct pipe_state *p, err_t err)
+{
+    for (struct waiter *w = p->first_waiter, *next; w; w = next) {
+        next = w->next;
+        if (w->op != WAITER_DEMAND)
+            continue;
+        file_write_reply(w->reply, err, &(struct file_write_out){0});
+        waiter_free(w);
+    }
+}
+
+void pipes_note_demand(const struct open_file *file)
+{
+    struct pipe_state *p = &pipe_states[file->index];
+    if (p->is_wanted || !(file->flags & OPEN_READ))
+        return;
+    p->is_wanted = true;
+    answer_demand_waiters(p, E_OK);
+}
+
+static err_t await_demand(const struct open_file *file, struct request *r)
+{
+    const struct pipe_state *p = &pipe_states[file->index];
+    if (!p->readers)
+        return E_PIPE;
+    if (p->is_wanted || ring_is_open(&p->ring))
+        return E_OK;
+    return waiter_make(WAITER_DEMAND, file->index, file->user, r) ? REPLY_LATER : E_FULL;
 }
 
 /* ---- packets ---- */
@@ -393,6 +425,7 @@ err_t pipes_read(struct open_file *file, struct request *r, const struct file_re
 {
     struct pipe_state *p = &pipe_states[file->index];
     uint32_t count = in->count < FILE_READ_DATA_MAX ? in->count : FILE_READ_DATA_MAX;
+    pipes_note_demand(file);
     const err_t refusal = admit(p, false, in->offset);
     if (refusal)
         return refusal;
@@ -411,6 +444,7 @@ err_t pipes_read_bulk(struct open_file *file, struct request *r, uint64_t offset
 {
     struct pipe_state *p = &pipe_states[file->index];
     file->holds_input = false;
+    pipes_note_demand(file);
     const err_t refusal = admit(p, false, offset);
     if (refusal)
         return refusal;
@@ -444,6 +478,7 @@ err_t pipes_unread(struct open_file *file, struct request *r, uint32_t count)
 
 err_t pipes_peek(struct open_file *file, struct request *r, uint64_t length, uint32_t *count_out)
 {
+    pipes_note_demand(file);
     if (pipe_of(file)->has_gap)
         return report_gap(pipe_of(file));
     const struct pipe *p = &pipe_of(file)->pipe;
@@ -485,6 +520,8 @@ err_t pipes_resize(struct open_file *file, uint32_t bytes, uint32_t *capacity_ou
 err_t pipes_write(struct open_file *file, struct request *r, const struct file_write_in *in, struct file_write_out *out)
 {
     struct pipe_state *p = &pipe_states[file->index];
+    if (in->offset == FILE_OFFSET_AWAIT_READER)
+        return await_demand(file, r);
     const err_t refusal = admit(p, true, in->offset);
     if (refusal)
         return refusal;
@@ -552,6 +589,8 @@ void pipes_end_closed(struct open_file *file)
     p->readers -= (file->flags & OPEN_READ) != 0;
     p->writers -= (file->flags & OPEN_WRITE) != 0;
     advance(file->index);
+    if (!p->readers || !p->writers)
+        answer_demand_waiters(p, E_PIPE);
     if (p->readers || p->writers)
         return;
     ASSERT(!p->first_waiter && !ring_is_open(&p->ring));

@@ -9,6 +9,7 @@ struct pipe_state {
     uint32_t readers, writers;                 /* free when both are 0 */
     struct waiter *first_waiter, *last_waiter; /* in the order of arrival */
     bool had_writer;
+    bool is_wanted; /* an end has been read or polled for input. After a restore, its reader asks again */
     bool has_gap; /* bytes that were read ahead are lost, and no reader has been told */
     bool written; /* since its watchers were last told */
     struct watch_source watchers;
@@ -20,7 +21,7 @@ struct pipe_state {
 };
 
 /* A caller whose answer is owed: a reader of an empty pipe or a writer to a full one. */
-enum waiter_op { WAITER_NONE = 0, WAITER_READ, WAITER_READ_BULK, WAITER_WRITE, WAITER_WRITE_BULK, WAITER_OPEN };
+enum waiter_op { WAITER_NONE = 0, WAITER_READ, WAITER_READ_BULK, WAITER_WRITE, WAITER_WRITE_BULK, WAITER_OPEN, WAITER_DEMAND };
 
 struct waiter {
     uint8_t op;

@@ -65,7 +65,7 @@ static err_t start_task(const struct task_place *place, const agent_ranks *ranks
     const int width = (int)step.details.label_width;
     struct group_launch l = {.position = place->rank, .node = place->node, .service = service};
     os_mutex_lock(&starting.lock);
-    const struct agent_site site = steps_site(place->node);
+    const struct agent_site site = steps_site(place->node, false);
     task_set_node_variables(place->position, &site, ranks);
     task_set_variables(place);
     const handle_t input = start_options.input = input_readers_open(place->rank);
@@ -141,7 +141,7 @@ static void prepare(void)
     for (uint32_t rank = 0; rank < step.tasks; rank++)
         all.at[rank] = rank;
     if (d->input == STEP_INPUT_FILE || d->input == STEP_INPUT_STREAM)
-        input_readers_start(d, &all, input_source_note);
+        input_readers_start(d, &all, input_source_note, NULL);
     if (d->world)
         set_variable("SHOAL_MPI_WORLD", "%s", d->world);
     if (d->world && d->input != STEP_INPUT_FIRST)

@@ -66,6 +66,11 @@ uint32_t srun_number_in(const char *name)
     return getenv(name) && getenv(name)[0] ? number_of(name, getenv(name), 0, UINT32_MAX) : 0;
 }
 
+const struct control_allocation *srun_allocation(void)
+{
+    return step.details.is_saved ? NULL : allocation_current();
+}
+
 _Noreturn void srun_refuse(const char *cause)
 {
     slurm_die("Unable to create step for job %s: %s", getenv("SLURM_JOB_ID"), cause);
@@ -143,6 +148,18 @@ static void join_job(const char *word)
     slurm_set_allocation_variables(job.job, nodes, layout_job_nodes(nodes));
 }
 
+/* A movable task can also start steps in another job. */
+static void notice_movable_job(void)
+{
+    const char *own = getenv("SHOAL_JOB"), *allocation = getenv(ALLOCATION_VARIABLE);
+    if (!own || !getenv(MOVABLE_VARIABLE) || (allocation && (strcmp(allocation, own) != 0 || !members_count())))
+        return;
+    if (members_own())
+        srun_refuse("in a job with checkpoints, only the first node can start steps");
+    step.details.is_saved = steps_have_agents();
+    members_replace_nodes();
+}
+
 static int test_allocation(const char *name)
 {
     static struct sched_draft draft;
@@ -205,6 +222,7 @@ int srun_run(int argc, char **argv)
         join_job(srun.job);
     const bool is_whole_job = !is_in_job();
     if (!is_whole_job) {
+        notice_movable_job();
         limit_step();
         mail_warn_of_options("mail is about whole jobs, and this is a step");
     } else if (srun.only_tests) {

@@ -34,6 +34,8 @@ struct task_place {
 /* ---- srun.c ---- */
 
 uint32_t srun_number_in(const char *name); /* 0: it is not set */
+/* The rows of the job's tasks. NULL: it has one node, or the step is saved with it. */
+const struct control_allocation *srun_allocation(void);
 _Noreturn void srun_refuse(const char *cause);
 
 /* ---- srun_layout.c ---- */
@@ -107,6 +109,8 @@ char **programs_words(uint32_t rank, char **arguments);
 
 /* Runs the step, and returns srun's exit status. */
 int tasks_run(char **program);
+/* Whether some run in another member of a job that is saved, and so cannot have srun's descriptors. */
+bool tasks_leave_member(void);
 /* False: some task could not be reached. */
 bool tasks_signal(int number, enum step_signal_scope scope);
 

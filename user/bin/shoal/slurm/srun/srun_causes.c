@@ -36,7 +36,7 @@ bool causes_exist(const struct agent_site *site)
 
 bool causes_tell(int status)
 {
-    const struct control_allocation *allocation = allocation_current();
+    const struct control_allocation *allocation = srun_allocation();
     if (!allocation)
         return false;
     struct question *all = calloc(step.node_count, sizeof *all);

@@ -9,6 +9,8 @@ void srun_adopt(const struct step_details *details, uint32_t tasks)
 {
     step.details = *details;
     step.tasks = tasks;
+    if (details->is_saved)
+        members_replace_nodes();
     if (details->programs)
         (void)programs_parse("--multi-prog", details->programs);
 }
@@ -24,6 +26,10 @@ static void choose_scratch(const struct agent_site *site)
             slurm_die("cannot reach the scratch directory on %s: %s", node_text(site->node), os_error_text(err));
         scratch = slurm_scratch_of(&task, false);
     }
+    if (slurm_members.count) {
+        const struct task_row task = {.job = sched_job_id(getenv(ALLOCATION_VARIABLE)), .rank = slurm_members.own};
+        scratch = slurm_scratch_of(&task, true);
+    }
     if (scratch)
         slurm_use_scratch(scratch);
 }
@@ -35,9 +41,9 @@ void task_set_node_variables(uint32_t position, const struct agent_site *site, c
         fprintf(out, "%s%u", i ? "," : "", ranks->at[i]);
     set_variable("SLURM_GTIDS", "%s", collect_end(out));
     set_variable("SLURM_NODEID", "%u", position);
-    set_variable("SLURMD_NODENAME", "%s", control_node_name_text(control(), site->node));
+    set_variable("SLURMD_NODENAME", "%s", slurm_node_name(site->node));
     set_variable("SLURM_TOPOLOGY_ADDR", "%s", getenv("SLURMD_NODENAME"));
-    set_variable("SHOAL_NODE", "%u", site->node);
+    set_variable("SHOAL_NODE", "%u", slurm_cluster_node(site->node));
     if (step.details.has_scratch)
         choose_scratch(site);
 }

@@ -31,19 +31,19 @@ static uint32_t first_id(void)
 {
     struct stat status;
     const char *scratch = srun.job ? NULL : getenv("SHOAL_SCRATCH");
-    return scratch && !allocation_current() && stat(brief_text("%s/.steps", scratch), &status) == 0
+    return scratch && !srun_allocation() && stat(brief_text("%s/.steps", scratch), &status) == 0
                ? (uint32_t)status.st_size
                : 0;
 }
 
 static err_t open_table(void)
 {
-    const struct task_row *first = allocation_current() ? allocation_current()->ranks : NULL;
+    const struct task_row *first = srun_allocation() ? srun_allocation()->ranks : NULL;
     const char *scratch = first ? slurm_scratch_of(first, false) : getenv("SHOAL_SCRATCH");
     if (!scratch || step.is_unlisted)
         return E_NOT_SUPPORTED;
     const err_t err = slurm_open_steps(first ? first->node : 0, scratch, OPEN_WRITE | OPEN_CREATE, &table, &changes);
-    const uint32_t count = first ? allocation_current()->count : 1;
+    const uint32_t count = first ? srun_allocation()->count : MAX(slurm_members.count, 1);
     if (err)
         return err;
     return step_table_set_nodes(&table, changes.names, scratch, count);
@@ -225,7 +225,7 @@ static void *timers_thread(void *unused)
 
 void entry_watch(void)
 {
-    const char *node = control_node_name_text(control(), step.nodes[0]);
+    const char *node = slurm_node_name(step.nodes[0]);
     ASSERT(!notice_start && step.node_count);
     notice_start =
         text_of("slurmstepd-%s: error: *** STEP %s.%u ON %s", node, getenv("SLURM_JOB_ID"), step.details.id, node);

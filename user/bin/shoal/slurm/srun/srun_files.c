@@ -47,7 +47,7 @@ static const char *path_for(const char *pattern, const struct task_place *place)
         .node_position = place->position,
         .name = getenv("SLURM_JOB_NAME") ? getenv("SLURM_JOB_NAME") : "",
         .owner = slurm_user_name(slurm_own_user()),
-        .node = control_node_name_text(control(), place->node),
+        .node = slurm_node_name(place->node),
         .step = brief_text("%u", step.details.id)};
     if (!pattern_expand(strcasecmp(pattern, "none") == 0 ? "/dev/null" : pattern, &values, path, sizeof path))
         slurm_die("%s: %s", pattern, strerror(ENAMETOOLONG));
@@ -68,11 +68,22 @@ static int open_first(int target, const struct task_place *place)
     return open_file(path_for(patterns[target], place), target == STDIN_FILENO ? O_RDONLY : writing);
 }
 
+static bool has_no_input(void)
+{
+    struct stat input, null;
+    return fstat(STDIN_FILENO, &input) != 0 ||
+           (S_ISCHR(input.st_mode) && stat("/dev/null", &null) == 0 && input.st_rdev == null.st_rdev);
+}
+
 /* As with mpiexec, only rank 0 of an MPI program gets a device such as a terminal. */
 static void choose_readers(void)
 {
     struct stat status;
     uint64_t only;
+    if (tasks_leave_member() && !differs_by_task(patterns[STDIN_FILENO]) && !has_no_input()) {
+        step.details.input = STEP_INPUT_STREAM;
+        return;
+    }
     if (step.tasks == 1 || names_task(patterns[STDIN_FILENO], &only) || differs_by_task(patterns[STDIN_FILENO]))
         return;
     if (fstat(STDIN_FILENO, &status) != 0 || S_ISCHR(status.st_mode)) {

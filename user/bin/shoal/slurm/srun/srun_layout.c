@@ -18,6 +18,10 @@ static VECTOR(uint32_t) hosts; /* of an arbitrary distribution, by rank */
 
 uint32_t layout_job_nodes(uint32_t nodes[CLUSTER_NODES_MAX])
 {
+    for (uint32_t index = 0; index < slurm_members.count; index++)
+        nodes[index] = index + 1;
+    if (slurm_members.count)
+        return slurm_members.count;
     const struct control_allocation *allocation = allocation_current();
     nodes[0] = slurm_own_node();
     for (uint32_t rank = 0; allocation && rank < allocation->count; rank++)
@@ -124,6 +128,13 @@ static void distribute(void)
 
 /* ---- the shape ---- */
 
+/* The variables of such a task still name that node, and mpirun passes it on. */
+static bool is_first_node_of_moved_task(uint32_t node)
+{
+    const char *list = getenv("SLURM_JOB_NODELIST");
+    return step.details.is_saved && !slurm_members.count && list && strcmp(slurm_node_name(node), list) == 0;
+}
+
 /* Returns how many --nodelist names. They come first. */
 static uint32_t find_usable(void)
 {
@@ -133,6 +144,8 @@ static uint32_t find_usable(void)
     const struct node_set excluded = slurm_read_node_set(request.exclude);
     const uint32_t first = srun.relative ? number_of("--relative", srun.relative, 0, count - 1) : 0;
     const uint32_t named = usable.count = request.node_list ? slurm_read_nodes(request.node_list, listed) : 0;
+    if (named == 1 && is_first_node_of_moved_task(listed[0]))
+        listed[0] = all[0];
     const struct node_set of_job = positions_in(all, count).nodes, of_list = positions_in(listed, named).nodes;
     for (uint32_t i = 0; i < named; i++) {
         if (!node_set_has(&of_job, listed[i]))
@@ -252,7 +265,7 @@ bool layout_choose_nodes(const uint32_t *held, uint16_t *own_out, struct step_re
         step.nodes[i] = parts[i].node;
         own_out[positions.of[parts[i].node]] = step.holds_cpus ? (uint16_t)parts[i].cpus : 0;
         record->cpus += parts[i].cpus;
-        node_set_add(&chosen, parts[i].node);
+        node_set_add(&chosen, slurm_cluster_node(parts[i].node));
     }
     step_record_set_nodes(record, &chosen);
     free(nodes);

@@ -3,6 +3,7 @@
  *
  * A task is `task-start --step ... PROGRAM`. Agents start those of a step with several tasks or with labels. A single
  * task in the script's own job is a child of srun, so it has all of the script's descriptors and can be saved with it.
+ * In a job whose members are saved together, an agent also starts a single task in another member.
  */
 #include "srun.h"
 
@@ -59,7 +60,7 @@ static void set_step_variables(void)
 static char **prepare_single(char **program)
 {
     const struct task_place place = {.node = step.nodes[0]};
-    const struct agent_site site = steps_site(place.node);
+    const struct agent_site site = steps_site(place.node, step.details.is_saved);
     const agent_ranks ranks = {(uint32_t[]){0}, 1, 1};
     char *head[] = {shoal_root() ? MOUNT_OUTSIDE TASK_START_PROGRAM : TASK_START_PROGRAM, NULL};
     files_empty(0, place.node, &ranks);
@@ -164,7 +165,7 @@ void tasks_watch(tasks_signaller *signaller)
 
 int tasks_tell_end(const struct group_end *task)
 {
-    const char *name = control_node_name_text(control(), task->node);
+    const char *name = slurm_node_name(task->node);
     const struct spawn_end *end = &task->end;
     const uint32_t rank = task->position;
     const int status = task->err ? 1 : (int)os_spawn_status(end);
@@ -268,7 +269,7 @@ static int run_one(char **program)
 
 static int tell_lost_agent(const struct group_end *agent)
 {
-    const char *name = control_node_name_text(control(), agent->node);
+    const char *name = slurm_node_name(agent->node);
     const int status = agent->err ? 1 : (int)os_spawn_status(&agent->end);
     if (agent->err)
         slurm_error("Node failure on %s", name);
@@ -289,6 +290,8 @@ static int tell_event(const struct agent_event *event, const char *program)
         return tell_lost_agent(&ended);
     if (event->kind != AGENT_NOT_STARTED)
         return tasks_tell_end(&ended);
+    if (step.details.is_saved)
+        return tell_start(slurm_node_name(ended.node), program, ended.err);
     allocation_enter(ended.node);
     return tell_start(node_text(ended.node), program, ended.err);
 }
@@ -302,6 +305,8 @@ static int run_with_agents(char **program)
     int highest = 0;
     step.has_agents = true;
     step.details.image = image_current(hash) ? hash : NULL;
+    if (step.details.is_saved)
+        control_close(control()); /* a connection would keep the task from being saved */
     root_start(&step.layout, step.nodes, step.details, program);
     tasks_watch(signal_agents);
     for (bool is_killed = false; root_next(&event);) {
@@ -328,16 +333,23 @@ static int run_with_agents(char **program)
     return 1;
 }
 
+bool tasks_leave_member(void)
+{
+    return slurm_members.count && (step.node_count > 1 || step.nodes[0] != slurm_own_node());
+}
+
 int tasks_run(char **program)
 {
-    first_node = allocation_current() ? allocation_current()->ranks[0].node : step.nodes[0];
+    uint32_t nodes[CLUSTER_NODES_MAX];
+    (void)layout_job_nodes(nodes);
+    first_node = srun_allocation() || slurm_members.count ? nodes[0] : step.nodes[0];
     start_options.contained = true;
     set_step_variables();
-    if ((step.tasks > 1 || srun.labels) && steps_have_agents())
+    if (tasks_leave_member() || ((step.tasks > 1 || srun.labels) && steps_have_agents()))
         return run_with_agents(program);
     if (step.tasks > 1 || srun.labels)
         return released_run(program);
-    if (allocation_current())
+    if (srun_allocation())
         return run_one(program);
     return run_child(program);
 }

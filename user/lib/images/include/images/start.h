@@ -31,6 +31,9 @@ char **image_command(const char *hash, enum image_start start, const struct sche
 /* The same for a task of a submitted job, or for its health check or `job exec`, that starts in `directory`. */
 char **image_task_command(const struct sched_spec *spec, bool is_check, const char *directory, char *const *words);
 
+/* The same for a task that only holds its node. No entry point runs. */
+char **image_holder_command(const struct sched_spec *spec, const char *directory, char *const *words);
+
 /* Blocks. This node's image server and name space. The caller closes both handles, unless it fails. */
 err_t image_reach_server(handle_t *service_out, handle_t *names_out);
 

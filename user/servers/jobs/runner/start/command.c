@@ -91,11 +91,20 @@ static char **holder_command(const char *caller)
     return command ? memcpy(command, words, sizeof words) : NULL;
 }
 
+/* It stays in the job's image, so that the member's steps have one writable layer. */
+static char **member_holder_command(const struct sched_spec *spec, const char *image, const char *directory)
+{
+    char *const words[] = {image ? MOUNT_OUTSIDE TASK_START_PROGRAM : TASK_START_PROGRAM, "--hold", "--member", NULL};
+    return image_holder_command(spec, directory, words);
+}
+
 char **task_command(const struct task *task, bool is_check, const char *directory, char *const *words)
 {
     const struct sched_spec *spec = &task->job->spec;
     const char *image = sched_item_next(spec, SCHED_IMAGE, NULL), *caller = sched_item_next(spec, SCHED_CALLER, NULL);
     char **inner, **command;
+    if (task_only_holds(task) && !is_check && sched_has_members(spec))
+        return member_holder_command(spec, image, directory);
     if (task_only_holds(task) && !is_check)
         return holder_command(task->row.rank ? NULL : caller);
     if (!needs_start(spec, is_check) && !task->works_on_nfs)

@@ -18,7 +18,7 @@
 #include "runner/steps/steps.h"
 
 #define START_MS      120000u
-#define VARIABLES_MAX 23u /* that the runner sets, with the words around a health check */
+#define VARIABLES_MAX 24u /* that the runner sets, with the words around a health check */
 #define WORD_EXTRA    96u /* the most that formatting adds to an item, and the longest of those variables */
 
 /* Null-terminated vectors and their strings, in one allocation. */
@@ -148,6 +148,8 @@ static char **make_environment(struct words *w, const struct task *task, const c
         add(w, "SHOAL_INDEX=%u", sched_rank_index(indices, task->row.rank));
     if (spec->allocation)
         add(w, "SHOAL_ALLOCATION=%llu", (unsigned long long)task->row.job);
+    if (spec->movable && purpose == FOR_TASK)
+        add(w, "SHOAL_MOVABLE=1");
     if (item)
         add(w, "SHOAL_ITEM=%s", item);
     if (task->job->directory[0])

@@ -1,5 +1,6 @@
 /* The steps of a job on one node share one writable layer of its image, and so their /tmp. The task keeps the first
- * layer that it is offered: the script's, or else that of the node's first step. */
+ * layer that it is offered: the script's, or else that of the node's first step. A movable task must own its layer
+ * alone, so its steps inherit the root of the script or the holder. */
 #include <idl/control.h>
 
 #include "runner/steps/steps.h"
@@ -10,7 +11,7 @@ static bool shares_layer(const struct task *task, uint64_t job)
 {
     const struct sched_spec *spec = &task->job->spec;
     return task->row.job == job && (task->phase == PHASE_STARTING || task->phase == PHASE_RUNNING) &&
-           (spec->allocation ? task_is_slurms(task) : spec->count == 1 && !spec->movable);
+           !spec->movable && (spec->allocation ? task_is_slurms(task) : spec->count == 1);
 }
 
 /* A job that is no allocation offers no layer. Only a step of `srun --jobid` asks for it. */
