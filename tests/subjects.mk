@@ -70,14 +70,14 @@ TESTS_BY_PATH += \
 
 # Jobs.
 TESTS_BY_PATH += \
-  lib/sched/moves/%,user/servers/jobs/runner/moves/%=units,sim,jobs,slurm,moves,checkpoints,linux-moves,releases \
+  lib/sched/moves/%,user/servers/jobs/runner/moves/%=units,sim,jobs,slurm,moves,checkpoints,members,linux-moves,releases \
   lib/sched/%,user/servers/jobs/%,user/lib/jobs/%=units,host/cli,sim,jobs,slurm,releases \
   user/lib/slurm/%=units,host/cli,sim,jobs,slurm,workflows,releases \
   user/bin/shoal/slurm/%=host/cli,host/large_job,slurm,workflows \
   user/bin/shoal/jobs/%=host/cli,system,jobs,slurm,moves,images,debugging \
   user/lib/control/jobs/%,user/lib/control/logs/%,user/lib/control/submit/%=units,jobs,slurm,access \
   user/bin/mover/nfs/%=site \
-  user/bin/mover/%=units,sim,moves,checkpoints,linux-moves,releases \
+  user/bin/mover/%=units,sim,moves,checkpoints,members,members-mpi,linux-moves,releases \
   lib/agent/%,user/bin/shoal/steps/%=units,sim,slurm,mpi,mpi-moves,full-nodes \
   user/bin/mpi-rank/%,user/lib/mpi/%=units,mpi,mpi-debian-13
 
@@ -147,7 +147,7 @@ TESTS_BY_PATH += \
   tests/system/programs/linux/%=linux,releases \
   tests/system/storage/database.sh=storage,linux,backup \
   tests/system/mpi/mpi_world.c=mpi,mpi-debian-13,debugging,parallel-io \
-  tests/system/support/mpi_images.py=mpi,mpi-moves,mpi-debian-13,debugging,parallel-io,parallel-io-2 \
+  tests/system/support/mpi_images.py=mpi,mpi-moves,members-mpi,mpi-debian-13,debugging,parallel-io,parallel-io-2 \
   tests/system/support/io_%,tests/system/support/sleep_when_idle.c,tests/system/support/swmr.sh=parallel-io,parallel-io-2 \
   tests/system/support/science_%=science,science-2 \
   tests/system/support/apt_mirror.py=image-build,site \

@@ -4,6 +4,7 @@
  * temporary directory. */
 #pragma once
 
+#include <abi/barriers.h>
 #include <abi/roles.h>
 #include <control/jobs.h>
 #include <errno.h>
@@ -128,9 +129,10 @@ extern struct processes {
     bool leave_files;      /* each task writes result.RANK in its directory */
     bool have_disk_errors; /* in their scratch files */
     uint32_t failing_saves, failing_begins;
-    bool has_changes;       /* to /data, so that no undo works after the task has reached outside */
-    uint64_t journal;       /* of the latest task */
-    char environment[8192]; /* of the latest task, a variable on each line */
+    enum barrier fatal_barrier; /* the next mover of a member that arrives there fails, whatever the answer */
+    bool has_changes;           /* to /data, so that no undo works after the task has reached outside */
+    uint64_t journal;           /* of the latest task */
+    char environment[8192];     /* of the latest task, a variable on each line */
 } processes;
 
 char task_byte(uint32_t rank, uint64_t offset);

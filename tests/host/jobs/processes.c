@@ -12,9 +12,11 @@
 #include <idl/names.h>
 #include <idl/process.h>
 #include <idl/quotas.h>
+#include <idl/recovery.h>
 #include <idl/scratch.h>
 #include <images/start.h>
 #include <images/store.h>
+#include <jobs/manifest.h>
 #include <os/account.h>
 #include <os/account_site.h>
 #include <os/spawn.h>
@@ -26,10 +28,11 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define WORDS_MAX 8u
+#define WORDS_MAX 11u
 
 __typeof__(capture_load) __wrap_capture_load;
 __typeof__(file_read) __wrap_file_read;
+__typeof__(file_write) __wrap_file_write, __real_file_write;
 __typeof__(file_memory) __wrap_file_memory;
 
 static struct process {
@@ -39,7 +42,9 @@ static struct process {
     struct process *subject; /* of a mover */
     uint64_t offset;         /* of a task's next byte, which is all that a checkpoint has to save */
     bool is_frozen, is_writing, has_ended;
-    struct spawn_end end; /* set by a signal too */
+    const struct mover_arrival *arrival; /* of a member's mover, until the runner has read it */
+    int answer;                          /* to that; negative: none yet */
+    struct spawn_end end;                /* set by a signal too */
 } table[16384];
 static uint32_t process_count;
 struct processes processes;
@@ -91,7 +96,55 @@ static uint32_t run_task(struct process *p)
     return (uint32_t)number(p, 3);
 }
 
-/* The arguments are those of user/bin/mover/main.c. The task's offset takes the place of its clock. */
+/* False: the mover fails. */
+static bool pass(struct process *p, enum barrier barrier, uint64_t value)
+{
+    const struct mover_arrival arrival = {.barrier = barrier, .value = value};
+    if (!number(p, 9))
+        return true;
+    p->arrival = &arrival;
+    p->answer = -1;
+    wake(p);
+    while (p->answer < 0)
+        (void)wait_on(p, DEADLINE_NEVER);
+    if (barrier == BARRIER_NONE || barrier != processes.fatal_barrier)
+        return p->answer == MOVER_GO_ON;
+    processes.fatal_barrier = BARRIER_NONE;
+    return false;
+}
+
+static bool write_checkpoint_file(const struct checkpoint_header *h, const char *suffix, const void *bytes,
+                                  size_t count)
+{
+    char path[STORE_PATH_MAX];
+    checkpoint_path(h->task, h->number, suffix, path);
+    const int fd = store_create(path, O_TRUNC, STORE_ANYONE),
+              error = fd < 0 ? errno : store_write_all(fd, bytes, count);
+    return close(fd) == 0 && !error;
+}
+
+static bool commit_cut(struct process *p, const struct checkpoint_header *h)
+{
+    struct checkpoint_manifest manifest;
+    return pass(p, BARRIER_WRITTEN, 0) && manifest_collect(h->task, h->number, 1, &manifest) == 0 &&
+           write_checkpoint_file(h, MANIFEST_SUFFIX, &manifest, manifest_bytes(&manifest)) && pass(p, BARRIER_SAVED, 0);
+}
+
+static uint32_t restore(struct process *p, struct checkpoint_header *h)
+{
+    p->subject->is_frozen = true;
+    int error = checkpoint_header_read(h->task, h->number, h);
+    if (!error && number(p, 9))
+        error = manifest_check(h, 1);
+    p->subject->offset = h->monotonic_ns;
+    if (error)
+        return error == EIO ? MOVER_UNREADABLE : MOVER_DAMAGED;
+    if (pass(p, BARRIER_CHECKED, h->realtime_ns) && pass(p, BARRIER_REOPENED, 0) && pass(p, BARRIER_UNDONE, 0))
+        return 0;
+    return MOVER_FAILED;
+}
+
+/* The arguments are those of user/bin/mover/main.c. The task's offset and allocation take the places of its clocks. */
 static uint32_t run_mover(struct process *p)
 {
     char path[STORE_PATH_MAX];
@@ -105,14 +158,11 @@ static uint32_t run_mover(struct process *p)
     }
     if (strcmp(p->words[1], "begin") == 0)
         return 0;
+    if (strcmp(p->words[1], "restore") == 0)
+        return restore(p, &h);
+    if (!pass(p, BARRIER_COPIED, 0))
+        return MOVER_FAILED;
     task->is_frozen = true;
-    if (strcmp(p->words[1], "restore") == 0) {
-        const int error = checkpoint_header_read(h.task, h.number, &h);
-        task->offset = h.monotonic_ns;
-        if (error == EIO)
-            return MOVER_UNREADABLE;
-        return error ? MOVER_DAMAGED : 0;
-    }
     AWAIT(!task->is_writing);
     if (processes.failing_saves) {
         processes.failing_saves--;
@@ -121,17 +171,17 @@ static uint32_t run_mover(struct process *p)
     if (capture_save(p->output, DEADLINE_NEVER, 0, 0, 0, os_startup_handle(STARTUP_SYSTEM), &h.output_bytes, NULL, path,
                      sizeof path, NULL, NULL))
         return MOVER_FAILED;
+    if (!pass(p, BARRIER_FROZEN, 0) || !pass(p, BARRIER_CAPTURED, 0) || !pass(p, BARRIER_NONE, 0))
+        return MOVER_FAILED;
     h.monotonic_ns = task->offset;
+    h.realtime_ns = number(p, 10);
     processes.journal = h.number;
     h.checksum = checkpoint_header_checksum(&h);
-    checkpoint_path(h.task, h.number, IMAGE_SUFFIX, path);
-    const int fd = store_create(path, O_TRUNC, STORE_ANYONE),
-              error = fd < 0 ? errno : store_write_all(fd, &h, sizeof h);
-    if (close(fd) != 0 || error)
+    if (!write_checkpoint_file(&h, IMAGE_SUFFIX, &h, sizeof h))
         return MOVER_FAILED;
     task->is_frozen = strchr(p->words[7], 's');
     wake(task);
-    return 0;
+    return !number(p, 9) || commit_cut(p, &h) ? 0 : MOVER_FAILED;
 }
 
 static void *run(void *process)
@@ -293,7 +343,7 @@ err_t __wrap_capture_load(handle_t service, uint64_t deadline, uint32_t what, ui
 err_t names_pipe(handle_t service, uint64_t deadline, handle_t *read_end_out, handle_t *write_end_out)
 {
     *read_end_out = handle_new(OBJECT_ENDPOINT, &table[process_count], NULL);
-    *write_end_out = handle_new(OBJECT_ENDPOINT, NULL, NULL);
+    *write_end_out = handle_new(OBJECT_ENDPOINT, &table[process_count], NULL);
     return E_OK;
 }
 
@@ -301,10 +351,26 @@ err_t names_pipe(handle_t service, uint64_t deadline, handle_t *read_end_out, ha
 err_t __wrap_file_read(handle_t service, uint64_t deadline, uint64_t offset, uint32_t count, void *data_out,
                        uint32_t data_room, uint32_t *data_length_out)
 {
-    const struct process *p = handle_data(service);
-    while (!p->has_ended)
+    struct process *p = handle_data(service);
+    while (!p->has_ended && !p->arrival)
         (void)wait_on(p, DEADLINE_NEVER);
-    *data_length_out = (uint32_t)snprintf(data_out, data_room, "%s", p->end.code ? "the mover's reason" : "");
+    if (p->arrival)
+        memcpy(data_out, p->arrival, *data_length_out = sizeof *p->arrival);
+    else
+        *data_length_out = (uint32_t)snprintf(data_out, data_room, "%s", p->end.code ? "the mover's reason" : "");
+    p->arrival = NULL;
+    return E_OK;
+}
+
+/* The only pipe that the runner writes to has the answers for a mover. */
+err_t __wrap_file_write(handle_t service, uint64_t deadline, uint64_t offset, const void *data, uint32_t data_length,
+                        uint32_t *count_out)
+{
+    struct process *p = handle_data(service);
+    if ((uintptr_t)p - (uintptr_t)table >= sizeof table)
+        return __real_file_write(service, deadline, offset, data, data_length, count_out);
+    p->answer = *(const uint8_t *)data;
+    wake(p);
     return E_OK;
 }
 
@@ -343,6 +409,7 @@ err_t cluster_permissions(CALL, uint32_t *classes_out, char *prefix_out) { retur
 err_t names_rename(CALL, const char *from, const char *to) { return rename(from, to) ? E_IO : E_OK; }
 err_t names_reserve(CALL, uint64_t bytes, uint64_t node_bytes, const char *path) { return E_OK; }
 err_t control_memory_kills(CALL, uint32_t *count_out) { return *count_out = processes.memory_kills, E_OK; }
+err_t recovery_settle(CALL, handle_t authority) { return E_OK; }
 err_t quotas_enforce(CALL) { return E_OK; }
 err_t scratch_capacity(handle_t service, uint64_t deadline, uint64_t *bytes_out, bool *in_memory_out)
 {

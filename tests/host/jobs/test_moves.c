@@ -1,6 +1,8 @@
 /* Saving and restoring tasks. Unless a task is lost, the log has each byte of the task's output once. */
 #include "machine.h"
 
+#include <jobs/manifest.h>
+
 #define BYTES        100000u
 #define MOVABLE      "command = task 100000 500 0\nmovable = yes"
 #define CHECKPOINTED "command = task 100000 500 0\ncheckpoint = 2s"
@@ -279,6 +281,83 @@ static void it_is_lost_like_any_other(void)
     CHECK(first_task(1).code == LOSS_UNJOURNALED && has_note(1, "were not recorded") && !processes.written);
 }
 
+/* ---- a job with one member ---- */
+
+static uint64_t start_member(const char *job_file)
+{
+    char text[128];
+    cluster->level = LEVEL_MEMBERS;
+    snprintf(text, sizeof text, "%s\nnodes = 1", job_file);
+    return start(text);
+}
+
+/* Only a failure between the commit of a journal and the switch to it loses the member. */
+static void test_a_members_mover_fails_at_each_barrier_of_a_cut(void)
+{
+    const uint64_t job = start_member(CHECKPOINTED);
+    for (enum barrier barrier = BARRIER_COPIED; barrier <= BARRIER_SAVED; barrier++) {
+        const uint32_t saved = move_of(job).checkpoints;
+        AWAIT(move_of(job).checkpoints > saved);
+        processes.fatal_barrier = barrier;
+        AWAIT(!processes.fatal_barrier);
+        const uint32_t failed_at = move_of(job).checkpoints;
+        AWAIT(move_of(job).checkpoints > failed_at);
+        CHECK_EQUAL(move_of(job).moves, barrier >= BARRIER_CAPTURED ? 1 : 0);
+    }
+    check_finishes(job);
+    CHECK(has_logged("before the switch to the job's next journal"));
+}
+
+static void test_a_member_has_left_although_its_mover_fails_after_the_commit(void)
+{
+    const uint64_t job = start_member(MOVABLE);
+    processes.fatal_barrier = BARRIER_SAVED;
+    suspend(job);
+    CHECK_EQUAL(move_of(job).checkpoints, 1);
+    for (enum barrier barrier = BARRIER_CHECKED; barrier <= BARRIER_UNDONE; barrier++) {
+        const uint32_t moves = move_of(job).moves;
+        processes.fatal_barrier = barrier;
+        set_suspended(job, false);
+        AWAIT(move_of(job).moves > moves);
+        CHECK(!processes.fatal_barrier);
+        suspend(job);
+    }
+    set_suspended(job, false);
+    check_finishes(job);
+    CHECK_EQUAL(processes.written, BYTES);
+}
+
+static void test_a_damaged_manifest(void)
+{
+    char path[STORE_PATH_MAX];
+    const uint64_t job = start_member(CHECKPOINTED);
+    AWAIT(move_of(job).checkpoints);
+    suspend(job);
+    const struct move_row saved = move_of(job);
+    checkpoint_path(checkpoint_task(job, 0), saved.checkpoint, MANIFEST_SUFFIX, path);
+    write_file(path, "damaged", 7);
+    set_suspended(job, false);
+    AWAIT(move_of(job).moves);
+    CHECK_EQUAL(move_of(job).checkpoint, saved.previous);
+    check_finishes(job);
+}
+
+static void test_a_member_loses_power(void)
+{
+    const uint64_t job = start_member(CHECKPOINTED);
+    AWAIT(move_of(job).checkpoints == 4);
+    sleep_ms(1500);
+}
+
+static void test_a_member_shuts_down(void)
+{
+    uint32_t remaining;
+    start_member(MOVABLE);
+    AWAIT(!jobs_shut_down(jobs_endpoint(), DEADLINE_NEVER, authority_of(CLUSTER_MAY_ALL), &remaining, NULL) &&
+          !remaining);
+    CHECK(move_of(1).exact);
+}
+
 int main(void)
 {
     TEST(test_suspend_and_resume);
@@ -305,5 +384,12 @@ int main(void)
     REBOOT(it_starts_again_once_the_undo_works);
     TEST(test_the_first_journal_cannot_be_begun);
     REBOOT(it_is_lost_like_any_other);
+    TEST(test_a_members_mover_fails_at_each_barrier_of_a_cut);
+    TEST(test_a_member_has_left_although_its_mover_fails_after_the_commit);
+    TEST(test_a_damaged_manifest);
+    TEST(test_a_member_loses_power);
+    REBOOT(it_continues_from_the_checkpoint);
+    TEST(test_a_member_shuts_down);
+    REBOOT(it_continues_where_it_was);
     return any_failed;
 }

@@ -54,6 +54,7 @@ enum record_kind {
     RECORD_NET_FILE,    /* level 9. Of an endpoint of an NFS mount, in place of RECORD_FILE: struct saved_net_file */
     RECORD_IDENTITY,    /* level 9. Of a member of a job: struct member_identity */
     RECORD_UNSENT,      /* level 9. Of a stream between members: the bytes that its peer may lack */
+    RECORD_ALLOCATION,  /* version 3. A uint32_t: the member's, whose log it continues */
     RECORD_TERMINAL,    /* level 9. Of a side of a pseudo-terminal: struct saved_terminal. A master has RECORD_BYTES */
     RECORD_KINDS
 };

@@ -8,7 +8,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "mover.h"
+#include "barriers.h"
 
 struct mover mover;
 
@@ -21,7 +21,7 @@ static void remove_own(const char *suffix)
 
 static void remove_unfinished(void)
 {
-    static const char *const suffixes[] = {LOCKS_SUFFIX, IMAGE_SUFFIX, PAGES_SUFFIX, OPEN_SUFFIX};
+    static const char *const suffixes[] = {LOCKS_SUFFIX, IMAGE_SUFFIX, PAGES_SUFFIX, OPEN_SUFFIX, MANIFEST_SUFFIX};
     if (!mover.has_files)
         return;
     for (size_t i = 0; i < sizeof suffixes / sizeof *suffixes; i++)
@@ -103,15 +103,15 @@ int file_read_at(int fd, void *to, size_t bytes, uint64_t offset)
     return 0;
 }
 
-/* mover save|restore|begin TASK NUMBER BASE OWNER RAN_MS OPTIONS SCRATCH. A restore's BASE is the number of its
- * journal. For `begin`, NUMBER is that, and BASE is the attempt. OPTIONS is a word of letters, followed by the
- * cluster's format level. */
+/* mover save|restore|begin TASK NUMBER BASE OWNER RAN_MS OPTIONS SCRATCH MEMBERS ALLOCATION. A restore's BASE is the
+ * number of its journal. For `begin`, NUMBER is that, and BASE is the attempt. OPTIONS is a word of letters, followed
+ * by the cluster's format level. */
 int main(int argc, char **argv)
 {
     mover.authority = os_startup_handle(STARTUP_SYSTEM);
     mover.control = os_startup_handle((enum startup_handle)MOVER_CONTROL);
     mover.stream = os_startup_handle((enum startup_handle)MOVER_STREAM);
-    if (argc != 9 || !capture_is_permitted(mover.authority)) {
+    if (argc != 11 || !capture_is_permitted(mover.authority)) {
         fputs("mover: only the job server starts this program; see `job move`\n", stderr);
         return 2;
     }
@@ -127,6 +127,10 @@ int main(int argc, char **argv)
     mover.has_reached_outside = strchr(argv[7], 'w');
     mover.level = (uint32_t)strtoul(argv[7] + strcspn(argv[7], "0123456789"), NULL, 10);
     mover.version = mover.level >= LEVEL_RECOVERY ? CHECKPOINT_VERSION : 1;
+    mover.members = (uint32_t)strtoul(argv[9], NULL, 10);
+    mover.allocation = (uint32_t)strtoul(argv[10], NULL, 10);
+    if (mover.members)
+        mover.version = CHECKPOINT_MEMBERS;
     if (strchr(argv[7], 'a'))
         mover.undo = SCHED_UNDO_ALWAYS;
     if (strchr(argv[7], 'n'))

@@ -31,6 +31,7 @@ static const uint32_t least_bytes[RECORD_KINDS] = {
     [RECORD_DATA_FILE] = sizeof(struct data_file),
     [RECORD_NET_FILE] = sizeof(struct saved_net_file),
     [RECORD_IDENTITY] = sizeof(struct member_identity),
+    [RECORD_ALLOCATION] = sizeof(uint32_t),
     [RECORD_TERMINAL] = sizeof(struct saved_terminal),
 };
 

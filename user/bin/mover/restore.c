@@ -8,6 +8,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "barriers.h"
 #include "direct.h"
 
 static struct map handles; /* by id */
@@ -44,7 +45,7 @@ static void mark_task(void)
 {
     const uint64_t now = os_clock(CLOCK_ID_REALTIME_NS), saved = mover.header.realtime_ns;
     const uint64_t clock_ns = mover.header.monotonic_ns + (now > saved ? now - saved : 0);
-    const struct task_mark mark = {mover.task, mover.journaled ? mover.base : 0,
+    const struct task_mark mark = {mover.task, journal_mark(mover.journaled ? mover.base : 0),
                                    (int64_t)(clock_ns - os_clock(CLOCK_ID_MONOTONIC_NS))};
     must(control_freeze(mover.control, DEADLINE_NEVER, true), "freeze the task");
     must(kernel(OP_CAPTURE_MARK, task_budget, (uint64_t)&mark, true, 0).err, "set the task's clock");
@@ -285,19 +286,34 @@ static void read_image(void)
         error = image_read(mover.number);
     if (error)
         fail_to_read(error, "its image");
+    if (mover.members)
+        manifest_require();
     if (!has_same_cpu_features())
         fail(MOVER_FAILED, "the node has other CPU features");
 }
 
+/* 0: it is a single task, whose checkpoint's number has the allocation. */
+static uint32_t saved_allocation(void)
+{
+    const uint32_t *allocation = image_find(RECORD_ALLOCATION, 0);
+    if (mover.members && !allocation)
+        fail_to_read(EBADMSG, "its image");
+    return allocation ? *allocation : 0;
+}
+
+/* data_steps.h has the reasons for the barriers. */
 void task_restore(void)
 {
     read_image();
     nfs_files_restore();
     if (mover.journaled && !mover.is_exact)
         undo_prepare(mover.base);
+    barrier_pass(BARRIER_CHECKED, saved_allocation());
     data_files_restore();
+    barrier_pass(BARRIER_REOPENED, 0);
     if (mover.journaled)
         undo_finish(mover.base);
+    barrier_pass(BARRIER_UNDONE, 0);
     pages_begin_loading();
     restore_members();
     layers_restore();

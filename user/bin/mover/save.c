@@ -8,6 +8,14 @@
  * A direct move repeats steps 1 and 2 while that leaves less for step 3, and sends what the others write. It
  * throttles a task that changes its memory faster than that is sent (rounds.h).
  *
+ * The members of a job take these steps together, and their final captures are one *cut*:
+ *
+ *   - BARRIER_COPIED precedes step 3, so that no member is frozen while another still copies.
+ *   - BARRIER_FROZEN lies within step 3. What a member has sent is read before it, and what it has received after it,
+ *     so each unread byte is in at least one image. A member that would have to run again now abandons the cut.
+ *   - BARRIER_CAPTURED ends step 3, and commits the journal that all members get before they run again.
+ *   - BARRIER_WRITTEN follows step 4. Member 0 then writes the manifest, and BARRIER_SAVED commits it.
+ *
  * A capture freezes the tree, and takes each thread out of its wait so that it will repeat its system call. That is
  * invisible to the task, so it can be thawed at any step.
  *
@@ -37,8 +45,10 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "barriers.h"
 #include "direct.h"
 #include "rounds.h"
+#include "streams.h"
 
 #define TRYING_MS        5000u /* for a moment at which the task can be saved */
 #define OBSTACLE_MS      1000u /* for an obstacle to go, such as a lock. A task that has to leave gets TRYING_MS */
@@ -61,6 +71,7 @@ static jmp_buf next_try;
 static uint64_t tries_end, obstacles_end, frozen_at; /* the ends are 0 outside a capture */
 static uint32_t tries;
 static bool is_frozen; /* for a capture, until somebody thaws it */
+static bool is_in_cut; /* other members rely on this freeze */
 static const struct throttle *throttle;
 static uint64_t rested_at;
 
@@ -123,6 +134,8 @@ static void forget_all(void)
 /* The task runs at full speed meanwhile, so that throttling does not make an obstacle last. */
 static _Noreturn void retry_until(uint64_t end, uint32_t pause_ms, const char *reason)
 {
+    if (is_in_cut) /* the trial capture has found no lasting obstacle */
+        fail(MOVER_UNSETTLED, "it %s", reason);
     if (now_ns() >= end)
         fail(MOVER_REFUSED, "it %s", reason);
     forget_all();
@@ -344,10 +357,20 @@ static void note_moment(void)
     mover.header.monotonic_ns = now_ns() + (uint64_t)mark.clock_offset_ns;
     mover.header.realtime_ns = os_clock(CLOCK_ID_REALTIME_NS);
     data_files_commit();
-    mark.journal = mover.journaled ? mover.number : 0;
+    const uint64_t journal = mover.journaled ? mover.number : 0;
+    mark.journal = journal_mark(journal);
     mover.has_given_journal = true;
+    barrier_pass(BARRIER_CAPTURED, connections_checksum());
     must(kernel(OP_CAPTURE_MARK, budget, (uint64_t)&mark, true, 0).err, "begin a journal");
-    data_files_begin_journal(mark.journal);
+    data_files_begin_journal(journal);
+}
+
+static void enter_cut(void)
+{
+    is_in_cut = true;
+    connections_save_senders();
+    barrier_pass(BARRIER_FROZEN, 0);
+    IMAGE_ADD(RECORD_ALLOCATION, 0, &mover.allocation);
 }
 
 /* Leaves the tree frozen. */
@@ -363,6 +386,8 @@ static void capture_tree(bool final)
              "close the task to signals");
     for (size_t i = 0; i < process_count; i++)
         process_save(processes[i].handle, processes[i].budget);
+    if (capture.final && mover.members)
+        enter_cut();
     data_files_forget();
     nfs_files_begin();
     endpoints_save();
@@ -406,7 +431,8 @@ static void copy_early(void)
     forget_all();
 }
 
-/* Without a base or a journal, whatever the directory has is left from another attempt. */
+/* Without a base or a journal, whatever the directory has is left from another attempt. Members leave that to
+ * the collection, since they use each other's directories. */
 static void prepare_files(void)
 {
     char directory[STORE_PATH_MAX];
@@ -414,7 +440,7 @@ static void prepare_files(void)
     must(kernel(OP_CAPTURE_MARK, budget, (uint64_t)&mark, false, 0).err, "read the task's journal");
     checkpoint_path(mover.task, 0, NULL, directory);
     int error = 0;
-    if (!mover.base && !mark.journal)
+    if (!mover.base && !mark.journal && !mover.members)
         error = store_remove_tree(directory);
     if (error)
         fail_with_errno(error, "remove old checkpoints");
@@ -448,6 +474,14 @@ static void send_rest(const struct rounds *rounds)
            rounds->level, kib);
 }
 
+static void commit_cut(void)
+{
+    barrier_pass(BARRIER_WRITTEN, 0);
+    if (mover.task == task_first_member(mover.task))
+        manifest_write();
+    barrier_pass(BARRIER_SAVED, 0);
+}
+
 void task_save(uint64_t ran_ms)
 {
     const uint64_t began = now_ns();
@@ -461,8 +495,10 @@ void task_save(uint64_t ran_ms)
     if (mover.stream)
         send_more_rounds(&rounds);
     pack_hold(!mover.stays_frozen);
+    barrier_pass(BARRIER_COPIED, 0);
     capture_tree(true);
     note_moment();
+    barrier_pass(BARRIER_NONE, 0);
     mover.header.ran_ms = ran_ms + (frozen_at - began) / 1000000;
     mover.header.cpu_features = (uint32_t)checkpoint_cpu_features();
     if (!mover.stays_frozen)
@@ -477,4 +513,6 @@ void task_save(uint64_t ran_ms)
         pack_finish();
         image_write();
     }
+    if (mover.members)
+        commit_cut();
 }

@@ -31,7 +31,7 @@ int checkpoint_header_read(uint64_t task, uint64_t number, struct checkpoint_hea
         return error;
     if (count != sizeof *header || header->magic != CHECKPOINT_MAGIC)
         return EBADMSG;
-    if (header->version < 1 || header->version > CHECKPOINT_VERSION)
+    if (header->version < 1 || header->version > CHECKPOINT_MEMBERS)
         return ENOTSUP;
     const bool valid = header->checksum == checkpoint_header_checksum(header) && header->task == task &&
                        header->number == number && header->pack_count <= CHECKPOINT_PACKS;

@@ -292,6 +292,8 @@ static uint64_t supervise(struct task *task, uint64_t now)
             task->stop_cause = TASK_TIMED_OUT;
         task->terminate_at = now + (hands_over ? HANDOVER_MS * 1000000ull : 0);
     }
+    if (task->row.stop == TASK_STOP_ROLLBACK) /* no trap of the script is to run */
+        task->kill_at = now;
     if (task->terminate_at && !task->kill_at && now >= task->terminate_at) {
         task->kill_at = os_deadline_ms(task_grace_ms(task));
         terminate(task);

@@ -13,7 +13,7 @@
  * end, because every write of a task needs it. No other lock of the runner is taken under it. */
 #pragma once
 
-#include <abi/move.h>
+#include <abi/barriers.h>
 #include <base/assert.h>
 #include <jobs/checkpoint.h>
 #include <jobs/log.h>
@@ -90,6 +90,16 @@ struct output {
 
 enum phase { PHASE_QUEUED, PHASE_STARTING, PHASE_RUNNING, PHASE_STORING, PHASE_DONE };
 
+/* Of a member: where it is in its placement or in a cut; see moves/barriers.c. */
+struct passage {
+    struct barrier_answer answer; /* the latest */
+    uint64_t cut;                 /* 0: it is being placed */
+    enum barrier passed;
+    uint32_t saved_allocation; /* of the image that it is restored from */
+    bool is_abandoned;
+    bool stays_frozen; /* whatever becomes of its mover */
+};
+
 /* Of a movable task. */
 struct keeping {
     enum { KEEPER_NONE, KEEPER_WANTED, KEEPER_RUNS } keeper;
@@ -103,6 +113,7 @@ struct keeping {
     bool is_witnessed;           /* the witness uses the task without the lock */
     _Atomic bool is_saving;      /* or waits for its turn */
     handle_t stream;             /* for the mover, during a direct move */
+    struct passage passage;
     bool has_ended, has_left;
     bool gave_up; /* it could not be saved, so a preemption or a shutdown terminates it */
 };
@@ -224,6 +235,11 @@ static inline uint64_t task_id(const struct task *task)
     return checkpoint_task(task->row.job, task->row.rank);
 }
 
+static inline bool task_is_member(const struct task *task)
+{
+    return sched_has_members(&task->job->spec);
+}
+
 static inline uint64_t task_ran_ms(const struct task *task)
 {
     return task->keeping.ran_ms + (now_ns() - task->keeping.started_at) / 1000000;
@@ -238,12 +254,15 @@ void movable_remove_files(const struct task *task);
 int movable_restore(struct task *task, const char *item, uint64_t number, bool is_exact,
                     char reason_out[MOVE_REASON_MAX + 1]);
 void movable_abandon(struct task *task); /* leaves nothing of a restore */
-handle_t scheduler_connection(void);     /* the caller closes it */
+/* After a member's end, and before that is reported. Nothing that the member has begun can then change /data. */
+void member_settle(const struct task *task);
+handle_t scheduler_connection(void); /* the caller closes it */
 /* Repeats the call until the scheduler has answered it. False: E_CONFLICT. */
 bool move_step(const struct task *task, enum move_event event, uint64_t checkpoint, const char *reason,
                struct move_row *row_out);
-/* Returns 0 or an enum mover_status. `options` and the numbers are those of user/bin/mover/main.c. */
-int mover_run(const struct task *task, const char *action, uint64_t number, uint64_t base, const char *options,
+
+/* mover.c: blocks. Returns 0 or an enum mover_status. `options` and the numbers are those of user/bin/mover/main.c. */
+int mover_run(struct task *task, const char *action, uint64_t number, uint64_t base, const char *options,
               char reason_out[MOVE_REASON_MAX + 1]);
 
 /* reach.c: all block. A set of kinds has bits by enum reach_kind. */
@@ -264,6 +283,8 @@ void keeper_start(struct task *task);
 void keeper_stop(struct task *task);
 /* Starts the keeper that a running task lacks. False: there is no memory for it. The caller holds the lock. */
 bool keeper_ensure(struct task *task);
+/* Blocks until the output before a written checkpoint is durable. False: the checkpoint must not be used. */
+bool keeper_may_announce(struct task *task, uint64_t number, char reason_out[MOVE_REASON_MAX + 1]);
 
 /* shutdown.c. The first takes the lock. */
 bool node_takes_tasks(void);
@@ -272,6 +293,9 @@ uint64_t shutdown_review(uint64_t now);
 /* For a keeper, under the lock. True: it is to save its task now, and then to call the next one without the lock. */
 bool evacuation_begin_save(const struct task *task);
 void evacuation_end_save(const struct task *task, const char *obstacle); /* NULL: there was none */
+/* The same for a member, whose turn the scheduler grants. The caller holds the lock. */
+bool evacuation_wants(const struct task *task);
+void evacuation_refuse(const struct task *task, const char *obstacle);
 
 static inline uint32_t task_grace_ms(const struct task *task)
 {

@@ -60,9 +60,20 @@ static bool is_to_be_saved(const struct task *task)
            !k->has_ended && !k->gave_up && !is_only_offered(task);
 }
 
+bool evacuation_wants(const struct task *task)
+{
+    return is_evacuating() && is_to_be_saved(task);
+}
+
+void evacuation_refuse(const struct task *task, const char *obstacle)
+{
+    if (is_evacuating())
+        refuse(task, obstacle);
+}
+
 bool evacuation_begin_save(const struct task *task)
 {
-    if (!is_evacuating() || evacuation.is_saving || !is_to_be_saved(task))
+    if (evacuation.is_saving || !evacuation_wants(task))
         return false;
     evacuation.is_saving = true;
     return true;
@@ -73,8 +84,8 @@ void evacuation_end_save(const struct task *task, const char *obstacle)
     os_mutex_lock(&runner.lock);
     ASSERT(evacuation.is_saving);
     evacuation.is_saving = false;
-    if (obstacle && is_evacuating())
-        refuse(task, obstacle);
+    if (obstacle)
+        evacuation_refuse(task, obstacle);
     os_mutex_unlock(&runner.lock);
     os_signal(job_server.runner_events, RUNNER_TASKS);
 }

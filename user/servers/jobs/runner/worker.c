@@ -162,6 +162,8 @@ static void run(struct task *task)
     obstacle_note_end(task);
     task->exceeds_memory = task->end.cause == EXIT_MEMORY || task->stop_cause == EXIT_MEMORY;
     task->end = cause_find(task);
+    if (task_is_member(task))
+        member_settle(task);
     witness_remove(task);
     enter_phase(task, PHASE_STORING);
     if (task->job->spec.movable)

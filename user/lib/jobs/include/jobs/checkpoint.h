@@ -7,6 +7,7 @@
  *     NUMBER.removed/  hidden links to what the task has removed since then
  *     NUMBER.open/     hidden links to the files that it had open
  *     NUMBER.locks/    while this exists, so do the locks of a task that has left its node
+ *     NUMBER.manifest  of a job's members (manifest.h)
  *
  * Functions that return int give 0 or an errno value, and block. */
 #pragma once
@@ -17,6 +18,7 @@
 #define CHECKPOINT_ROOT    STORE_MOUNT CHECKPOINTS_DIRECTORY
 #define CHECKPOINT_MAGIC   0x54504b43u /* "CKPT" */
 #define CHECKPOINT_VERSION 2u          /* from LEVEL_RECOVERY on. It only adds kinds of records to version 1 */
+#define CHECKPOINT_MEMBERS 3u          /* the version of a member's image, which again only adds kinds of records */
 #define CHECKPOINT_PACKS   32u
 #define IMAGE_SUFFIX       ".image"
 #define PAGES_SUFFIX       ".pages"
@@ -42,8 +44,18 @@ enum mover_status {
     MOVER_DAMAGED = 4,
     MOVER_CANNOT_UNDO = 5,
     MOVER_UNREADABLE = 6, /* /data has no good copy of a part of the checkpoint, for now or for ever */
-    MOVER_REFUSED = 7     /* the task has something that cannot be saved */
+    MOVER_REFUSED = 7,    /* the task has something that cannot be saved */
+    MOVER_UNSETTLED = 8   /* a member cannot be saved at the instant of this cut */
 };
+
+/* A member's mover writes this to its output, and reads an enum mover_answer of one byte from its input. */
+struct mover_arrival {
+    uint32_t zero;    /* no reason begins so */
+    uint32_t barrier; /* enum barrier. BARRIER_NONE: it has switched to the cut's journal */
+    uint64_t value; /* BARRIER_CAPTURED: the checksum of its streams. BARRIER_CHECKED: the allocation that was saved */
+};
+
+enum mover_answer { MOVER_GO_ON, MOVER_GIVE_UP, MOVER_OUTCOME_UNKNOWN };
 
 /* Its startup handles, beside the task's own STARTUP_CLUSTER and STARTUP_EXTRA. */
 enum { MOVER_CONTROL = 17, MOVER_OUTPUT = 18, MOVER_ERRORS = 19, MOVER_STREAM = 20 };

@@ -1,6 +1,8 @@
 /* The keeper of a running movable task: a thread that saves it periodically, and when it is to leave. A node saves one
  * task of each kind at a time. lib/sched/moves/moves.c has the protocol.
  *
+ * The keeper of a member has no timer and decides nothing: it takes part in each cut that the scheduler opens.
+ *
  * A checkpoint is announced to the scheduler only once it and the output before it are durable. The worker stops the
  * keeper before the task leaves PHASE_RUNNING, so the process's handle stays valid. Saving and leaving block, and run
  * without the lock. */
@@ -8,6 +10,7 @@
 #include <idl/control.h>
 #include <signal.h>
 
+#include "barriers.h"
 #include "direct.h"
 #include "losses.h"
 #include "runner/steps/exec.h"
@@ -42,29 +45,49 @@ static void end_saving(struct task *task, bool leaves)
     task->keeping.is_saving = false;
 }
 
-/* Returns the checkpoint's number, or 0. It is durable with the output that precedes it. */
-static uint64_t save(struct task *task, bool stays_frozen, bool force, char reason[MOVE_REASON_MAX + 1])
+/* Returns 0 or an enum mover_status. */
+static int write_checkpoint(struct task *task, uint64_t number, bool stays_frozen, bool force,
+                            char reason[MOVE_REASON_MAX + 1])
 {
-    struct checkpoint_header header;
-    const uint64_t number = checkpoint_number(task->row.allocation, ++task->keeping.saves);
     begin_saving(task, stays_frozen);
     const bool has_execs = sched_item_next(&task->job->spec, SCHED_IMAGE, NULL) && execs_exist(task);
     const char options[] = {task->job->spec.checkpoint_ms ? 'j' : '-', stays_frozen ? 's' : '-', force ? 'f' : '-',
                             has_execs && execs_freeze(task, true) ? 'x' : '-', 0};
-    int status = mover_run(task, "save", number, task->keeping.base, options, reason);
+    const int status = mover_run(task, "save", number, task->keeping.base, options, reason);
     if (has_execs)
         (void)execs_freeze(task, false);
     end_saving(task, stays_frozen);
+    return status;
+}
+
+/* It may have acted on errors, even if it has no dead handle left. */
+static bool is_lost(const struct task *task, char reason[MOVE_REASON_MAX + 1])
+{
     const char *loss = losses_since_start(task);
-    if (loss) { /* it may have acted on errors, even if it has no dead handle left */
+    if (loss)
         strlcpy(reason, loss, MOVE_REASON_MAX + 1);
-        status = MOVER_FAILED;
-    }
-    if (!status && !checkpoint_header_read(task_id(task), number, &header) &&
-        archive_flush(task, header.output_bytes, LOG_MS))
+    return loss;
+}
+
+bool keeper_may_announce(struct task *task, uint64_t number, char reason[MOVE_REASON_MAX + 1])
+{
+    struct checkpoint_header header;
+    if (is_lost(task, reason))
+        return false;
+    if (!checkpoint_header_read(task_id(task), number, &header) && archive_flush(task, header.output_bytes, LOG_MS))
+        return true;
+    snprintf(reason, MOVE_REASON_MAX + 1, "cannot store its log in " STORE_MOUNT);
+    return false;
+}
+
+/* Returns the checkpoint's number, or 0. It is durable with the output that precedes it. */
+static uint64_t save(struct task *task, bool stays_frozen, bool force, char reason[MOVE_REASON_MAX + 1])
+{
+    const uint64_t number = checkpoint_number(task->row.allocation, ++task->keeping.saves);
+    if (write_checkpoint(task, number, stays_frozen, force, reason) != 0)
+        (void)is_lost(task, reason);
+    else if (keeper_may_announce(task, number, reason))
         return number;
-    if (!status)
-        snprintf(reason, MOVE_REASON_MAX + 1, "cannot store its log in " STORE_MOUNT);
     (void)control_freeze(task->process.control, DEADLINE_NEVER, false);
     return 0;
 }
@@ -97,10 +120,13 @@ static bool take_checkpoint(struct task *task)
     return true;
 }
 
-/* A saved task keeps its locks and open files in /data. One that runs has them itself. */
+/* A saved task keeps its locks and open files in /data. One that runs has them itself. Members with a journal keep
+ * theirs in member 0's directory. */
 static void release_files(struct task *task)
 {
-    while (checkpoint_release(task_id(task), task->job->spec.checkpoint_ms) != 0 && !has_ended(task))
+    const bool has_journal = task->job->spec.checkpoint_ms;
+    const uint64_t holder = has_journal && task_is_member(task) ? task_first_member(task_id(task)) : task_id(task);
+    while (checkpoint_release(holder, has_journal) != 0 && !has_ended(task))
         pause_ms(AGAIN_MS);
 }
 
@@ -206,6 +232,78 @@ static void keep(struct task *task)
     }
 }
 
+/* ---- members ---- */
+
+/* True: the cut was one to leave, and has met an obstacle on some node. */
+static bool take_part_in_cut(struct task *task)
+{
+    char reason[MOVE_REASON_MAX + 1] = "";
+    const struct passage *p = &task->keeping.passage;
+    const bool leaves = p->answer.leaves;
+    const int status = write_checkpoint(task, p->cut, leaves, p->answer.force, reason);
+    if (p->passed == BARRIER_SAVED && p->answer.exact) {
+        conclude(task, true, false);
+    } else if (p->passed == BARRIER_SAVED) {
+        if (leaves)
+            conclude(task, false, false);
+        task->keeping.base = p->answer.checkpoint;
+        (void)checkpoint_collect(task_id(task), p->answer.checkpoint, p->answer.previous); /* as for a single task */
+    } else if (p->stays_frozen) {
+        losses_declare(task, LOST_MOVER);
+        barrier_give_up(task, TROUBLE_LASTING, reason);
+    } else {
+        const bool is_brief = (status == MOVER_UNSETTLED || has_ended(task)) && !is_lost(task, reason);
+        barrier_give_up(task, is_brief ? TROUBLE_BRIEF : TROUBLE_LASTING, reason);
+        if (leaves)
+            release_files(task);
+        return leaves && p->answer.is_refused;
+    }
+    return false;
+}
+
+/* The caller holds the lock. */
+static void note_refusal(struct task *task)
+{
+    const char *obstacle = task->keeping.passage.answer.reason;
+    evacuation_refuse(task, obstacle);
+    task->keeping.gave_up = runner.leaving;
+    os_mutex_unlock(&runner.lock);
+    if (task->keeping.gave_up)
+        output_note(task, "has to leave its node, and the job cannot be saved: %s", obstacle);
+    os_signal(job_server.runner_events, RUNNER_TASKS);
+    os_mutex_lock(&runner.lock);
+}
+
+/* Holds the lock except while it waits, asks or saves. The scheduler announces the task again when it opens a cut. It
+ * does not store that a node has to shut down, so that is repeated. */
+static void keep_member(struct task *task)
+{
+    struct keeping *k = &task->keeping;
+    uint64_t ask_at = 0;
+    for (uint32_t requests = k->requests; !k->has_ended;) {
+        const bool has_to_leave = !k->gave_up && (runner.leaving || evacuation_wants(task));
+        const bool is_over = k->has_left || task->terminate_at || k->passage.stays_frozen;
+        k->is_saving = has_to_leave && !is_over;
+        if (requests != k->requests || (has_to_leave && ask_at == DEADLINE_NEVER))
+            ask_at = 0;
+        requests = k->requests;
+        if (is_over || now_ns() < ask_at) {
+            os_cond_wait(&k->changed, &runner.lock, is_over ? DEADLINE_NEVER : ask_at);
+            continue;
+        }
+        os_mutex_unlock(&runner.lock);
+        const bool has_cut = barrier_join_cut(task, has_to_leave), is_refused = has_cut && take_part_in_cut(task);
+        os_mutex_lock(&runner.lock);
+        if (is_refused && has_to_leave)
+            note_refusal(task);
+        if (!has_cut)
+            ask_at = has_to_leave ? os_deadline_ms(AGAIN_MS) : DEADLINE_NEVER;
+    }
+    k->is_saving = false;
+}
+
+/* ---- the thread ---- */
+
 static void keeper_thread(void)
 {
     os_mutex_lock(&runner.lock);
@@ -219,7 +317,10 @@ static void keeper_thread(void)
         release_files(task);
         os_mutex_lock(&runner.lock);
     }
-    keep(task);
+    if (task_is_member(task))
+        keep_member(task);
+    else
+        keep(task);
     task->keeping.keeper = KEEPER_NONE;
     os_cond_broadcast(&task->keeping.changed);
     os_mutex_unlock(&runner.lock);

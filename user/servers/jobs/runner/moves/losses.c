@@ -2,7 +2,8 @@
  * ends as lost:
  *   - any task, if the names server restarts or the task meets a disk error in a scratch file;
  *   - a task in an image, if the images server restarts;
- *   - a task with --checkpoint, if any server restarts, since it can go back to a state without dead handles.
+ *   - a task with --checkpoint, if any server restarts, since it can go back to a state without dead handles;
+ *   - a member, if the network server restarts, which has its address.
  *
  * The runner holds a handle to each server, which dies together with those of the tasks. It checks them periodically,
  * and again before anything is reported: a task's end, or a checkpoint. The job server itself ends its tasks when it
@@ -44,7 +45,7 @@ static bool has_ended(handle_t server)
 static bool is_exposed(const struct task *task, enum task_loss loss)
 {
     const struct sched_spec *spec = &task->job->spec;
-    return spec->checkpoint_ms || loss == LOST_NAMES ||
+    return spec->checkpoint_ms || loss == LOST_NAMES || (loss == LOST_NET && task_is_member(task)) ||
            (loss == LOST_IMAGES && (task->layer || sched_item_next(spec, SCHED_IMAGE, NULL)));
 }
 
@@ -205,16 +206,28 @@ static enum task_loss loss_of(const struct task *task)
     return loss;
 }
 
+void losses_declare(const struct task *task, enum task_loss loss)
+{
+    os_mutex_lock(&runner.lock);
+    for (struct loss_watch *w = watches; w; w = w->next)
+        if (w->task == task && !w->loss)
+            w->loss = loss;
+    os_mutex_unlock(&runner.lock);
+}
+
 const char *losses_since_start(const struct task *task)
 {
     return task_loss_text(loss_of(task));
 }
 
-/* One that has left is in an earlier checkpoint, and one that was told to stop would not continue. */
+/* One that has left is in an earlier checkpoint, and one that was told to stop would not continue. But the loss
+ * of a member may be why member 0 has ended, and why the others were told to stop. */
 static bool would_continue(const struct task *task)
 {
     const enum task_stop stop = __atomic_load_n(&task->row.stop, __ATOMIC_RELAXED);
-    return task->phase == PHASE_RUNNING && !task->keeping.has_left && (!stop || stop == TASK_STOP_PREEMPT);
+    const bool follows_first = stop == TASK_STOP_GANG && task_is_member(task);
+    return task->phase == PHASE_RUNNING && !task->keeping.has_left &&
+           (!stop || stop == TASK_STOP_PREEMPT || follows_first);
 }
 
 void losses_unwatch(struct loss_watch *watch)

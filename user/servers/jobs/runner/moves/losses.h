@@ -18,6 +18,8 @@ void node_names_await(void);
 
 /* Before the task starts. False: there is no memory for it. */
 bool losses_watch(struct loss_watch *watch, struct task *task);
+/* For a loss that the caller has found. The task is then killed. */
+void losses_declare(const struct task *task, enum task_loss loss);
 /* The text of a loss since then, or NULL. */
 const char *losses_since_start(const struct task *task);
 /* Changes the task's end if it is lost, and tells the name space of that end. */

@@ -46,6 +46,8 @@ bool reach_is_outside(const struct task *task, uint32_t kinds)
 
 void reach_note(const struct task *task, uint32_t kinds, bool repeats)
 {
+    if (repeats && task_is_member(task) && task->row.rank) /* they are the job's, and member 0 tells them */
+        return;
     for (uint32_t kind = 0; kind < DEEDS; kind++)
         if (kinds & 1u << kind)
             output_note(task,

@@ -6,6 +6,10 @@
  * was lost before its first checkpoint goes back to its start by the same steps. One that cannot go back exactly does
  * not run: it ends as TASK_UNRESTORABLE, and its restart policy decides.
  *
+ * The members of a job take the same steps together, even at their first start. Only member 0 fences and undoes, and
+ * BARRIER_RESUMED takes the place of MOVE_RESUMED. A member that fails abandons the placement of all, and the scheduler
+ * decides whether the next one uses the previous checkpoint.
+ *
  * All functions that take a task block, and run in its worker or its keeper without the lock. */
 #include <abi/loss.h>
 #include <abi/saved.h>
@@ -13,21 +17,21 @@
 #include <base/assert.h>
 #include <base/try.h>
 #include <idl/control.h>
-#include <idl/file.h>
 #include <idl/moves.h>
-#include <idl/names.h>
-#include <jobs/sink.h>
+#include <idl/recovery.h>
 #include <os/capture.h>
 #include <os/job.h>
+#include <shoal/fd.h>
 #include <signal.h>
 
 #include "addresses.h"
+#include "barriers.h"
 #include "direct.h"
 
 #define STEP_MS    10000u
 #define START_MS   30000u
 #define UNDO_TRIES 3u
-#define STALL_MS   120000u /* far more than a request to /data can take */
+#define ENDING_MS  20u
 #define LOG_MS     30000u
 
 static handle_t authority(void)
@@ -57,95 +61,6 @@ bool move_step(const struct task *task, enum move_event event, uint64_t checkpoi
     }
 }
 
-/* ---- the mover ---- */
-
-/* It runs under the node's registration, like the task. */
-static err_t mover_spawn(const struct task *task, char *const *arguments, handle_t output, struct spawned *mover_out)
-{
-    struct spawn s = {.path = "/bin/mover",
-                      .arguments = arguments,
-                      .contained = true,
-                      .deadline = os_deadline_ms(START_MS),
-                      .handles = {[STARTUP_STDOUT] = output,
-                                  [STARTUP_SYSTEM] = authority(),
-                                  [STARTUP_CLUSTER] = task->job->cluster,
-                                  [STARTUP_EXTRA] = runner.registration,
-                                  [MOVER_CONTROL] = task->process.control,
-                                  [MOVER_STREAM] = task->keeping.stream}};
-    err_t err = os_spawn_role(&s, false);
-    if (!err)
-        err = sink_open(job_server.endpoint, task->badge + LOG_STDOUT, &s.handles[MOVER_OUTPUT]);
-    if (!err)
-        err = sink_open(job_server.endpoint, task->badge + LOG_STDERR, &s.handles[MOVER_ERRORS]);
-    if (!err)
-        err = os_spawn(&s, mover_out);
-    os_handle_close(s.handles[MOVER_OUTPUT]);
-    os_handle_close(s.handles[MOVER_ERRORS]);
-    os_handle_close(s.handles[STARTUP_NAMES]);
-    os_handle_close(s.service);
-    return err;
-}
-
-/* Returns the length of the mover's reason. One that does nothing for STALL_MS is killed. */
-static uint32_t read_reason(const struct spawned *mover, handle_t output, char reason[MOVE_REASON_MAX + 1])
-{
-    uint64_t memory_bytes, peak_bytes, cpu_ns = 0, before_ns = 0;
-    uint32_t count = 0;
-    while (file_read(output, os_deadline_ms(STALL_MS), FILE_OFFSET_OWN, MOVE_REASON_MAX, reason, MOVE_REASON_MAX,
-                     &count) == E_TIMED_OUT) {
-        if (control_usage(mover->control, DEADLINE_NEVER, &memory_bytes, &peak_bytes, &cpu_ns) || cpu_ns == before_ns)
-            (void)control_kill(mover->control, DEADLINE_NEVER, SIGKILL);
-        before_ns = cpu_ns;
-    }
-    reason[count] = 0;
-    return count;
-}
-
-/* A task that could not be saved is thawed as soon as the reason is there, or the mover has died. */
-static int mover_await(const struct task *task, struct spawned *mover, handle_t output, bool saves,
-                       char reason[MOVE_REASON_MAX + 1])
-{
-    struct spawn_end end = {0};
-    const uint32_t count = read_reason(mover, output, reason);
-    if (count && saves)
-        (void)control_freeze(task->process.control, DEADLINE_NEVER, false);
-    const err_t err = os_spawn_wait(mover, DEADLINE_NEVER, &end);
-    os_handle_close(mover->control);
-    if (!err && end.cause == EXIT_EXITED && (!end.code || count))
-        return (int)end.code;
-    if (saves)
-        (void)control_freeze(task->process.control, DEADLINE_NEVER, false);
-    const int used = snprintf(reason, MOVE_REASON_MAX + 1, "the mover has ended early: ");
-    os_spawn_end_text(&end, reason + used, MOVE_REASON_MAX + 1 - (uint32_t)used);
-    return MOVER_FAILED;
-}
-
-int mover_run(const struct task *task, const char *action, uint64_t number, uint64_t base, const char *options,
-              char reason[MOVE_REASON_MAX + 1])
-{
-    const uint64_t values[] = {task_id(task), number, base, cluster_user(task->job->spec.classes), task_ran_ms(task)};
-    char words[sizeof values / sizeof *values][sizeof "18446744073709551615"];
-    static const char undo_options[] = {[SCHED_UNDO_AUTO] = '-', [SCHED_UNDO_ALWAYS] = 'a', [SCHED_UNDO_NEVER] = 'n'};
-    char all_options[16];
-    char *arguments[] = {"mover",     (char *)action,        words[0], words[1], words[2], words[3], words[4],
-                         all_options, (char *)task->scratch, NULL};
-    handle_t read_end = HANDLE_NONE, write_end = HANDLE_NONE;
-    struct spawned mover;
-    ASSERT(task->process.control && task->job->spec.undo < sizeof undo_options);
-    snprintf(all_options, sizeof all_options, "%s%c%u", options, undo_options[task->job->spec.undo], format_level());
-    for (size_t i = 0; i < sizeof values / sizeof *values; i++)
-        snprintf(words[i], sizeof words[i], "%llu", (unsigned long long)values[i]);
-    err_t err = names_pipe(node_names(), DEADLINE_NEVER, &read_end, &write_end);
-    if (!err)
-        err = mover_spawn(task, arguments, write_end, &mover);
-    os_handle_close(write_end);
-    if (err)
-        snprintf(reason, MOVE_REASON_MAX + 1, "cannot start the mover: %s", os_error_text(err));
-    const int status = err ? MOVER_FAILED : mover_await(task, &mover, read_end, strcmp(action, "save") == 0, reason);
-    os_handle_close(read_end);
-    return status;
-}
-
 /* ---- starting ---- */
 
 void movable_remove_files(const struct task *task)
@@ -154,15 +69,25 @@ void movable_remove_files(const struct task *task)
                        NULL, NULL);
 }
 
+/* It writes the journals and undoes them: a single task its own, and member 0 those of its job. */
+static bool keeps_journals(const struct task *task)
+{
+    return !task_is_member(task) || task->row.rank == 0;
+}
+
 static uint64_t first_journal(const struct task *task)
 {
+    if (task_is_member(task))
+        return task->keeping.passage.answer.placement;
     return checkpoint_number(task->row.allocation, 0);
 }
 
 static err_t set_mark(struct task *task, uint64_t journal)
 {
-    const struct task_mark mark = {.task = task_id(task), .journal = journal};
+    struct task_mark mark = {.task = task_id(task), .journal = journal};
     handle_t budget;
+    if (journal && task_is_member(task))
+        mark.journal |= JOURNAL_OF_JOB;
     err_t err = capture_load(task->process.control, DEADLINE_NEVER, SAVED_TASK, 0, "", 0, authority(), HANDLE_NONE,
                              NULL, &budget);
     if (err)
@@ -202,6 +127,33 @@ static err_t begin_journal(struct task *task)
     return set_mark(task, 0);
 }
 
+/* Either all members have the first journal, or none has. E_CONFLICT: the placement is abandoned. */
+static err_t share_journal(struct task *task)
+{
+    if (keeps_journals(task))
+        TRY(begin_journal(task));
+    if (!barrier_pass(task, BARRIER_UNDONE))
+        return E_CONFLICT;
+    if (!keeps_journals(task) && reach_since(task, first_journal(task)) & 1u << REACH_UNJOURNALED)
+        return set_mark(task, 0);
+    return E_OK;
+}
+
+/* False: it is not to run here after all. */
+static bool commit_resumption(struct task *task, uint64_t number, struct move_row *row)
+{
+    bool is_committed = false;
+    if (!runner.leaving && task_is_member(task))
+        is_committed = barrier_pass(task, BARRIER_RESUMED) && move_step(task, MOVE_QUERY, 0, "", row);
+    else if (!runner.leaving)
+        is_committed = move_step(task, MOVE_RESUMED, number, "", row);
+    if (is_committed)
+        (void)addresses_reconnect(task); /* it fails only with the network server, which is a loss */
+    else
+        movable_abandon(task);
+    return is_committed;
+}
+
 static bool start(struct task *task, err_t err, struct spawn_end *end_out)
 {
     if (!err)
@@ -212,12 +164,19 @@ static bool start(struct task *task, err_t err, struct spawn_end *end_out)
 
 static bool start_afresh(struct task *task, const char *item, struct spawn_end *end_out)
 {
+    struct move_row row;
     err_t err = prepare(task, item);
     if (!err && task->row.cause == TASK_UNRESTORABLE)
         output_note(task, "starts from the beginning, with its earlier changes to " STORE_MOUNT " in place. It could "
                           "not continue, and `job logs --all` says why");
     if (!err && task->job->spec.checkpoint_ms)
-        err = begin_journal(task);
+        err = task_is_member(task) ? share_journal(task) : begin_journal(task);
+    if (err == E_CONFLICT && task_is_member(task)) {
+        movable_abandon(task);
+        return false;
+    }
+    if (!err && task_is_member(task) && !commit_resumption(task, 0, &row))
+        return false;
     return start(task, err, end_out);
 }
 
@@ -236,14 +195,30 @@ void movable_abandon(struct task *task)
     scratch_remove(task);
 }
 
+void member_settle(const struct task *task)
+{
+    const handle_t control = task->process.control;
+    uint32_t running = 0;
+    handle_t fs;
+    if (control && !control_kill(control, DEADLINE_NEVER, SIGKILL))
+        while (!control_terminate(control, DEADLINE_NEVER, 0, &running) && running)
+            pause_ms(ENDING_MS);
+    if (!task->job->spec.checkpoint_ms || shoal_data_service(&fs))
+        return;
+    (void)recovery_settle(fs, DEADLINE_NEVER, authority());
+    os_handle_close(fs);
+}
+
 /* Its log continues where the checkpoint was taken. */
 static int continue_log(struct task *task, uint64_t number, char reason[MOVE_REASON_MAX + 1])
 {
     struct checkpoint_header header;
     const int error = checkpoint_header_read(task_id(task), number, &header);
+    const uint32_t allocation =
+        task_is_member(task) ? task->keeping.passage.saved_allocation : checkpoint_allocation(number);
     os_mutex_lock(&runner.lock);
     if (!error)
-        task->output.resumption = (struct log_resumption){header.output_bytes, checkpoint_allocation(number), 0};
+        task->output.resumption = (struct log_resumption){header.output_bytes, allocation, 0};
     os_mutex_unlock(&runner.lock);
     task->keeping.ran_ms = error ? 0 : header.ran_ms;
     task->keeping.base = number;
@@ -255,7 +230,7 @@ static int continue_log(struct task *task, uint64_t number, char reason[MOVE_REA
 static int prepare_to_go_back(struct task *task, const char *item, bool is_exact, char reason[MOVE_REASON_MAX + 1])
 {
     err_t err = E_OK;
-    if (!is_exact)
+    if (!is_exact && keeps_journals(task))
         err = fence_lost_attempt();
     if (err) {
         snprintf(reason, MOVE_REASON_MAX + 1, "cannot keep its old node from writing to " STORE_MOUNT ": %s",
@@ -308,23 +283,29 @@ static bool lose_attempt(struct task *task, enum loss_cause cause, const char *r
     return false;
 }
 
+/* One that is only unreadable gets a second try on another node. */
+static bool is_unusable(const struct task *task, int status)
+{
+    return status == MOVER_DAMAGED || (status == MOVER_UNREADABLE && task->row.cause == TASK_NOT_RESTORED);
+}
+
 /* Another try may follow a failure that does not depend on the task. */
 static bool fail_to_go_back(struct task *task, int status, const char *reason, struct spawn_end *end_out)
 {
     struct move_row row;
-    if (status == MOVER_DAMAGED || status == MOVER_CANNOT_UNDO)
+    const struct passage *passage = &task->keeping.passage;
+    const bool falls_back = passage->answer.previous && is_unusable(task, status);
+    if (passage->is_abandoned) /* by another member */
+        return false;
+    if (falls_back)
+        os_log_warning("jobs: rank %u of job %llu needs the previous checkpoint: %s", task->row.rank,
+                       (unsigned long long)task->row.job, reason);
+    if (task_is_member(task))
+        barrier_give_up(task, falls_back ? TROUBLE_DAMAGE : TROUBLE_LASTING, reason);
+    if (!falls_back && (status == MOVER_DAMAGED || status == MOVER_CANNOT_UNDO))
         return lose_attempt(task, status == MOVER_DAMAGED ? LOSS_DAMAGED : LOSS_INEXACT, reason, end_out);
     *end_out = (struct spawn_end){.cause = TASK_NOT_RESTORED};
     (void)move_step(task, MOVE_REFUSED, 0, reason, &row);
-    return false;
-}
-
-/* False: it is not to run here after all. */
-static bool commit_resumption(struct task *task, uint64_t number, struct move_row *row)
-{
-    if (!runner.leaving && move_step(task, MOVE_RESUMED, number, "", row))
-        return true;
-    movable_abandon(task);
     return false;
 }
 
@@ -333,15 +314,18 @@ static int undo_attempt(struct task *task, const char *item, char reason[MOVE_RE
 {
     const char *options = reach_is_outside(task, task->keeping.reached) ? "uw" : "u";
     int status = prepare_to_go_back(task, item, false, reason);
-    if (!status)
+    if (!status && keeps_journals(task))
         status = mover_run(task, "begin", first_journal(task), task->row.attempt, options, reason);
     if (status)
         movable_abandon(task);
     return status;
 }
 
-static const char *loss_text(const struct task_row *row)
+static const char *loss_text(const struct task *task)
 {
+    const struct task_row *row = &task->row;
+    if (task_is_member(task))
+        return "the job was interrupted";
     if (row->cause == TASK_NOT_SAVED)
         return "it was preempted";
     return row->cause == EXIT_MEMORY ? "its node ran out of memory" : "it was lost";
@@ -356,7 +340,8 @@ static bool start_again(struct task *task, const char *item, bool resumes, struc
     if (task->keeping.reached & 1u << REACH_UNJOURNALED)
         return lose_attempt(task, LOSS_UNJOURNALED, "its changes to " STORE_MOUNT " or an NFS mount were not recorded",
                             end_out);
-    task->row.attempt += resumes;
+    if (resumes && !task_is_member(task))
+        task->row.attempt++;
     int status = MOVER_FAILED;
     for (uint32_t tries = 0; status == MOVER_FAILED && tries < UNDO_TRIES; tries++)
         status = undo_attempt(task, item, reason);
@@ -364,19 +349,19 @@ static bool start_again(struct task *task, const char *item, bool resumes, struc
         return fail_to_go_back(task, status, reason, end_out);
     if (resumes && !commit_resumption(task, 0, &row))
         return false;
-    output_note(task, "starts from the beginning: %s before its first checkpoint", loss_text(&task->row));
+    if (keeps_journals(task))
+        output_note(task, "starts from the beginning: %s before its first checkpoint", loss_text(task));
     reach_note(task, task->keeping.reached, true);
     return start(task, E_OK, end_out);
 }
 
-/* One that is only unreadable gets a second try on another node. It is discarded first, since a restore of the previous
- * checkpoint takes back changes to /data that it needs. */
+/* An unreadable one is discarded first, since a restore of the previous checkpoint takes back changes to /data that it
+ * needs. */
 static bool gives_way(const struct task *task, const struct move_row *row, int status)
 {
-    if (!row->previous || status == MOVER_DAMAGED)
-        return row->previous;
-    return status == MOVER_UNREADABLE && task->row.cause == TASK_NOT_RESTORED &&
-           checkpoint_discard(task_id(task), row->checkpoint, row->previous) == 0;
+    if (!row->previous || task_is_member(task) || !is_unusable(task, status))
+        return false;
+    return status == MOVER_DAMAGED || checkpoint_discard(task_id(task), row->checkpoint, row->previous) == 0;
 }
 
 static bool resume(struct task *task, const char *item, struct spawn_end *end_out)
@@ -412,7 +397,7 @@ static bool follows_a_loss(const struct task *task)
 {
     const struct task_row *row = &task->row;
     const bool was_evicted = row->cause == EXIT_MEMORY && row->code == EXIT_MEMORY_NODE;
-    return task->job->spec.checkpoint_ms &&
+    return task->job->spec.checkpoint_ms && !task_is_member(task) &&
            (row->cause == EXIT_NODE_LOST || row->cause == TASK_NOT_SAVED || was_evicted);
 }
 
@@ -423,6 +408,8 @@ bool movable_start(struct task *task, const char *item, struct spawn_end *end_ou
     const bool resumes = task->row.flags & TASK_RESUMING;
     os_mutex_unlock(&runner.lock);
     *end_out = (struct spawn_end){.cause = TASK_MOVED};
+    if (task_is_member(task) && !barrier_pass(task, BARRIER_PLACED))
+        return false;
     if (task->arrival)
         runs = direct_receive(task, item);
     else if (resumes)

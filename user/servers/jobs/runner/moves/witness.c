@@ -24,7 +24,7 @@ static void record_if_held(struct task *task)
         return;
     k->is_witnessed = true;
     os_mutex_unlock(&runner.lock);
-    if (reach_record(task, reach.journal, (uint32_t)reach.kinds))
+    if (reach_record(task, journal_number(reach.journal), (uint32_t)reach.kinds))
         (void)ask_kernel(k->budget, NULL);
     os_mutex_lock(&runner.lock);
     k->is_witnessed = false;

@@ -34,6 +34,8 @@ static bool may_go_back(const struct task *task)
     const enum task_stop stop = __atomic_load_n(&task->row.stop, __ATOMIC_RELAXED);
     const bool is_lost =
         task->end.cause == EXIT_NODE_LOST || (task->end.cause == EXIT_MEMORY && task->end.code == EXIT_MEMORY_NODE);
+    if (stop == TASK_STOP_ROLLBACK)
+        return true;
     return task->job->spec.checkpoint_ms && (task->interrupted || is_lost || stop == TASK_STOP_PREEMPT);
 }
 
