@@ -47,6 +47,14 @@ op overdue 20 "struct overdue_row of the jobs with an id above `after` that have
   in  u64 after
   out bytes rows[3900]
 
+op saved 21 "struct saved_job_row of the unfinished movable jobs that have started, with an id above `after`"
+  in  u64 after
+  in  u32 most
+  out bytes rows[3900]
+
+op member_nodes 22 "struct node_set of the nodes that have a member of a job, which leaves as a whole with any of them"
+  out bytes nodes[128]
+
 op direct 30 "For job servers: commit a struct direct_report, and get a struct direct_answer. E_CONFLICT: the task is not this node's"
   in  bytes report[128]
   out bytes answer[128]

@@ -619,7 +619,8 @@ void members_give_way(struct sched *s, const struct sched_task *preempted);
 void members_mirror(struct sched_task *task);
 void members_store(struct sched *s, struct sched_job *job);
 void members_clear_reasons(struct sched_job *job);
-void cuts_begin(const struct sched *s, struct sched_job *job); /* when the members begin to run */
+bool members_reason(const struct sched_job *job, char *to, uint32_t capacity); /* false: they run, or all wait */
+void cuts_begin(const struct sched *s, struct sched_job *job);                 /* when the members begin to run */
 void cuts_review(struct sched *s, struct sched_job *job);
 void cuts_grant_turns(struct sched *s);
 void barriers_reset(struct sched_job *job, enum barrier passed);

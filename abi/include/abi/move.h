@@ -53,6 +53,14 @@ struct overdue_row {
     char name[JOB_NAME_MAX + 1];
 };
 
+/* Of an unfinished movable job. */
+struct saved_job_row {
+    uint64_t job;
+    uint64_t saved_s; /* Unix time of the oldest checkpoint from which a task would continue; 0: one has none */
+    char name[JOB_NAME_MAX + 1];
+    char obstacle[MOVE_REASON_MAX + 1]; /* why a running task could not be saved, with its rank */
+};
+
 /* Of one rank of a movable job. */
 struct move_row {
     uint64_t checkpoint, previous; /* their numbers; 0: none */

@@ -76,10 +76,53 @@ static bool choose_nodes(const struct sched *s, struct sched_job *job, struct sc
     return true;
 }
 
+struct node_set sched_member_nodes(const struct sched *s)
+{
+    struct node_set nodes = {0};
+    EACH_NODE_OF (n, &s->known)
+        for (const struct sched_task *task = s->on_node[n - 1]; task; task = task->next_on_node)
+            if (task->job->members)
+                node_set_add(&nodes, n);
+    return nodes;
+}
+
+/* The nodes that its members have left because they are drained, or shut down. */
+static struct node_set abandoned_nodes(const struct sched_job *job)
+{
+    struct node_set nodes = {0};
+    for (const struct sched_task *task = job->tasks; task; task = task->next)
+        if (task->move->row.wish == WISH_DRAIN || task->move->has_to_leave)
+            node_set_add(&nodes, task->row.node);
+    return nodes;
+}
+
+/* A rolling upgrade or reboot would stop the job once for each node. It has already passed the nodes that have
+ * registered last, and those have the highest fences. */
+static struct node_set newest_nodes(const struct sched *s, const struct sched_demand *demand,
+                                    struct node_set candidates, uint32_t count)
+{
+    struct node_set nodes = {0};
+    while (count && !node_set_is_empty(&candidates)) {
+        uint32_t newest = node_set_next(&candidates, 0);
+        EACH_NODE_OF (n, &candidates)
+            if (s->fences[n - 1] > s->fences[newest - 1])
+                newest = n;
+        node_set_remove(&candidates, newest);
+        if (sched_is_member(s, newest) && sched_fit(&s->nodes[newest - 1], demand) == SCHED_FITS) {
+            node_set_add(&nodes, newest);
+            count--;
+        }
+    }
+    return nodes;
+}
+
 bool members_choose_nodes(const struct sched *s, struct sched_job *job, const struct sched_demand *given)
 {
     struct sched_demand demand;
+    const struct node_set abandoned = abandoned_nodes(job);
     sched_demand_copy(&demand, given);
+    if (!node_set_is_empty(&abandoned))
+        demand.preferred = newest_nodes(s, &demand, nodes_except(s, &abandoned), job->count);
     return choose_nodes(s, job, &demand, true) && choose_nodes(s, job, &demand, false);
 }
 
@@ -365,4 +408,31 @@ void members_loaded(struct sched_job *job)
         return;
     m->phase = MEMBERS_RUNNING;
     note_fate(m, FATE_UNRESTORABLE, 0, TASK_UNRESTORABLE, LOSS_DAMAGED);
+}
+
+/* ---- for `job why` ---- */
+
+static const struct sched_task *slowest_member(const struct sched_job *job)
+{
+    const struct sched_task *slowest = job->tasks;
+    for (const struct sched_task *task = job->tasks; task; task = task->next)
+        if (task->move->barrier < slowest->move->barrier)
+            slowest = task;
+    return slowest;
+}
+
+bool members_reason(const struct sched_job *job, char *to, uint32_t capacity)
+{
+    const struct sched_members *m = job->members;
+    if (m->fate == FATE_LOST && continues(job) && !job->stopped) {
+        base_format(to, capacity, "rank %u was %s, so all ranks go back to their %s", m->culprit,
+                    m->cause == TASK_NOT_SAVED ? "preempted" : "lost", m->move.row.checkpoint ? "checkpoint" : "start");
+        return true;
+    }
+    if (m->phase != MEMBERS_STARTING || !members_are_intact(job))
+        return false;
+    const struct task_row *slowest = &slowest_member(job)->row;
+    base_format(to, capacity, "all ranks wait for rank %u to %s on node %u", slowest->rank,
+                members_resume(m) ? "be restored" : "start", slowest->node);
+    return true;
 }

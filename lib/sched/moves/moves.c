@@ -459,6 +459,8 @@ bool moves_reason(const struct sched_job *job, char *to, uint32_t capacity)
         base_format(to, capacity, "rank %u %s: %s", task->row.rank, trouble, reason);
         return true;
     }
+    if (job->members && members_reason(job, to, capacity))
+        return true;
     if (job->suspended && !job->stopped)
         base_format(to, capacity, job->allocated ? "suspending" : "suspended; `job resume` continues it");
     return job->suspended && !job->stopped;

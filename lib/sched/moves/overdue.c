@@ -1,9 +1,10 @@
-/* Tasks whose periodic checkpoints are overdue, and the events that say so.
+/* How recent the checkpoints of jobs are: the tasks whose periodic ones are overdue, and the events that say so.
  *
  * A checkpoint is overdue once the tries have failed for FAILING_MS, or if it has not come SLOW_MS after it was due.
  * None of this is stored. A node repeats a failed try within half a minute, so a new scheduler soon knows it again. */
 #include "../private.h"
 
+#include <base/compare.h>
 #include <base/shares.h>
 
 #define FAILING_MS 10000u
@@ -98,6 +99,36 @@ uint32_t sched_overdue(const struct sched *s, uint64_t after, struct overdue_row
             continue;
         rows[count] = (struct overdue_row){.job = job->id, .tasks = job->overdue.tasks};
         base_format(rows[count++].name, sizeof rows->name, "%s", job->name);
+    }
+    return count;
+}
+
+static struct saved_job_row saved_row_of(const struct sched_job *job)
+{
+    struct saved_job_row row = {.job = job->id, .saved_s = UINT64_MAX};
+    base_format(row.name, sizeof row.name, "%s", job->name);
+    if (job->members)
+        base_format(row.obstacle, sizeof row.obstacle, "%s", job->members->move.row.reason);
+    for (const struct sched_task *task = job->tasks; task; task = task->next) {
+        const struct move_row *move = &task->move->row;
+        if (task->row.state == TASK_ENDED)
+            continue;
+        row.saved_s = smaller(row.saved_s, move->exact || job->spec.checkpoint_ms ? move->saved_s : 0);
+        if (!row.obstacle[0] && move->reason[0] && task_is_allocated(task) && !(task->row.flags & TASK_RESUMING))
+            base_format(row.obstacle, sizeof row.obstacle, "rank %u: %s", task->row.rank, move->reason);
+    }
+    if (row.saved_s == UINT64_MAX)
+        row.saved_s = 0;
+    return row;
+}
+
+uint32_t sched_saved_jobs(const struct sched *s, uint64_t after, struct saved_job_row *rows, uint32_t capacity)
+{
+    uint32_t count = 0;
+    for (uint32_t i = sched_index(s, after); i < s->job_count && count < capacity; i++) {
+        const struct sched_job *job = s->jobs[i];
+        if (job->id != after && job->spec.movable && (job->allocated || job->waiting))
+            rows[count++] = saved_row_of(job);
     }
     return count;
 }

@@ -102,6 +102,7 @@ err_t control_samples_write(struct control *c, struct json *j, const struct job_
 err_t control_attempts_write(struct control *c, struct json *j, const struct job_summary *job, uint32_t rank) { return row(j, called(c, " attempts %u", rank)); }
 err_t control_jobs_write(struct control *c, struct json *j, const struct control_job_filter *f) { return row(j, called(c, "jobs %s %s %u", OR_NONE(f->state), OR_NONE(f->text), f->last)); }
 err_t control_overdue_each(struct control *c, control_overdue_visit *visit, void *context) { visit(&(struct overdue_row){.job = 7, .tasks = 2, .name = "sum"}, context); return called(c, " overdue"); }
+err_t control_saved_each(struct control *c, uint32_t most, control_saved_visit *visit, void *context) { visit(&(struct saved_job_row){.job = 7, .saved_s = 1800000060, .name = "sum", .obstacle = "rank 1: no"}, context); return called(c, " saved"); }
 err_t control_jobs_each(struct control *c, control_job_visit *visit, void *context) { visit(NULL, context); return called(c, " each"); }
 err_t control_images_write(struct control *c, struct json *j) { return row(j, called(c, "images")); }
 err_t control_nodes_write(struct control *c, struct json *j, enum control_dialect dialect, const struct node_set *only) { return row(j, only ? called(c, " nodes %u", node_set_next(only, 0)) : called(c, "nodes")); }

@@ -182,6 +182,8 @@ static void test_metrics_escape_their_labels(void)
 {
     CHECK_EQUAL(request(user, "GET /metrics", ""), 200);
     CHECK(strstr(response.body, "\nshoal_node_up{node=\"1\",name=\"a\\\"b\\\\\\n\"} 1\n"));
+    CHECK(strstr(response.body, "\nshoal_job_checkpoint_timestamp_seconds{id=\"7\",name=\"sum\"} 1800000060\n"));
+    CHECK(strstr(response.body, "\nshoal_job_checkpoint_prevented{id=\"7\",name=\"sum\"} 1\n"));
     CHECK(strstr(response.body, "\nshoal_job_tasks{id=\"7\",name=\"\\\"\\\\\\n"));
     CHECK(strstr(response.body, "\nshoal_collector_success{collector=\"fs\"} 1\n"));
 }

@@ -110,6 +110,15 @@ struct node_set control_running_nodes(struct control *c, struct control_running_
     return service_nodes();
 }
 
+struct node_set control_member_nodes(struct control *c)
+{
+    struct node_set nodes = {0};
+    for (uint32_t node = 1; node <= CLUSTER_NODES_MAX; node++)
+        if (world.nodes[node].has_member)
+            node_set_add(&nodes, node);
+    return nodes;
+}
+
 err_t control_node_evict(struct control *c, uint32_t node)
 {
     world.nodes[node].is_evicted = true;

@@ -142,6 +142,28 @@ static void a_confined_service_keeps_a_task(void)
     check_all_upgraded_but(0);
 }
 
+static void nodes_with_members_follow_the_others(uint32_t count, const char *line)
+{
+    world_begin(count, 5);
+    world.nodes[2].has_member = world.nodes[6].has_member = world.nodes[7].has_member = true;
+    CHECK_EQUAL(command(upgrade_run, line), 0);
+    check_all_upgraded_but(0);
+    CHECK_EQUAL(world.last_rebooted, world.self);
+    for (const struct mock_node *late = &world.nodes[2]; late <= &world.nodes[count]; late++)
+        for (const struct mock_node *other = &world.nodes[2]; other <= &world.nodes[count]; other++)
+            CHECK(!late->has_member || other->has_member || other->back_ns < late->gone_ns);
+}
+
+static void members_come_late_node_by_node(void)
+{
+    nodes_with_members_follow_the_others(8, "upgrade");
+}
+
+static void members_come_late_in_batches(void)
+{
+    nodes_with_members_follow_the_others(100, "upgrade --batch 10");
+}
+
 static void without_a_report_of_data_no_batch_goes(void)
 {
     world_begin(70, 5);
@@ -175,6 +197,8 @@ int main(void)
     RUN_ALONE(undraining_a_set_keeps_other_roles);
     RUN_ALONE(a_long_task_holds_up_only_its_node);
     RUN_ALONE(a_confined_service_keeps_a_task);
+    RUN_ALONE(members_come_late_node_by_node);
+    RUN_ALONE(members_come_late_in_batches);
     RUN_ALONE(without_a_report_of_data_no_batch_goes);
     RUN_ALONE(one_old_node_is_not_overlooked);
     return 0;

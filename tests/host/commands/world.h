@@ -20,6 +20,7 @@ struct mock_node {
     const char *obstacle;
     bool runs_account;
     bool has_service; /* one service is confined to these nodes */
+    bool has_member;  /* of a movable job */
     bool is_evicted;  /* until its drain ends */
 };
 

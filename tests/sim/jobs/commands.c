@@ -281,6 +281,8 @@ static void scheduler_summary(struct sched_job *job)
 #define scheduler_task_usages       ONLY_READS
 #define moves_rows                  ONLY_READS
 #define moves_overdue               ONLY_READS
+#define moves_member_nodes          ONLY_READS
+#define moves_saved                 ONLY_READS
 #define scheduler_spec_part         ONLY_READS
 #define scheduler_time_limit        ONLY_READS
 #define scheduler_stage             ONLY_READS

@@ -76,7 +76,8 @@ void node_boot(uint32_t node);
 /* members.c. member_work() returns the cause with which the member ends, or EXIT_RUNNING. */
 extern struct member_counts {
     uint64_t checkpoints, restores, undos, spoiled;
-} member_counts; /* of all seeds */
+    uint64_t losses[BARRIERS], failovers[BARRIERS]; /* by the last barrier of the member that has met them */
+} member_counts;                                    /* of all seeds */
 void members_reset(void);
 void member_accept(const struct task_row *row, const struct sched_spec *spec);
 void member_wake(const struct task_row *row);

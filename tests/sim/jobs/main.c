@@ -10,6 +10,8 @@
 #define CALM_ROUNDS 3000u
 #define FIRST_DAY_S 1800000000u
 
+#define SEEDS_FOR_ALL_BARRIERS 5000u /* so many must have a loss and a failover at each */
+
 #define HEAP_KEPT_BYTES (16 << 20)
 
 /* Free space changes, so the scheduler admits an MPI job that must wait for more. This is 1G for each task slot. */
@@ -229,6 +231,25 @@ static void name_seed(int signal_number)
     violated("an assertion has failed");
 }
 
+static void show_by_barrier(const char *what, const uint64_t counts[BARRIERS])
+{
+    printf("%s at each barrier:", what);
+    for (enum barrier barrier = BARRIER_PLACED; barrier < BARRIERS; barrier++)
+        printf(" %" PRIu64, counts[barrier]);
+    putchar('\n');
+    for (enum barrier barrier = BARRIER_PLACED; barrier < BARRIERS; barrier++)
+        CHECK(counts[barrier] || passed < SEEDS_FOR_ALL_BARRIERS || node_count);
+}
+
+static void show_member_counts(void)
+{
+    printf("members: %" PRIu64 " checkpoints, %" PRIu64 " restores, %" PRIu64 " undos, %" PRIu64
+           " results spoiled by a loss\n",
+           member_counts.checkpoints, member_counts.restores, member_counts.undos, member_counts.spoiled);
+    show_by_barrier("losses", member_counts.losses);
+    show_by_barrier("failovers", member_counts.failovers);
+}
+
 int main(int argc, char **argv)
 {
     uint64_t seeds = 1;
@@ -251,9 +272,7 @@ int main(int argc, char **argv)
     for (; passed < seeds; passed++, seed++)
         run_seed();
     if (!member_count)
-        printf("members: %" PRIu64 " checkpoints, %" PRIu64 " restores, %" PRIu64 " undos, %" PRIu64
-               " results spoiled by a loss\n",
-               member_counts.checkpoints, member_counts.restores, member_counts.undos, member_counts.spoiled);
+        show_member_counts();
     printf("%" PRIu64 " passed, 0 failed\n", passed);
     return 0;
 }

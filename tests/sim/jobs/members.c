@@ -128,11 +128,13 @@ static void note_loss(const struct sched_job *job, bool may_go_back)
         forfeit(job, ALL_RANKS);
 }
 
-static void bury(const struct task_row *row)
+static void bury(const struct task_row *row, uint32_t cause)
 {
     struct member *member = member_of(row);
     if (member->report.allocation != row->allocation)
         return;
+    if (cause == EXIT_NODE_LOST)
+        member_counts.losses[member->report.barrier]++;
     if (turns[row->node] == member)
         turns[row->node] = NULL;
     *member = (struct member){0};
@@ -140,7 +142,7 @@ static void bury(const struct task_row *row)
 
 void member_note_end(const struct task_row *row, uint32_t cause)
 {
-    bury(row);
+    bury(row, cause);
     if (cause != EXIT_NODE_LOST)
         return;
     placement_of(row)->is_broken = true;
@@ -170,6 +172,8 @@ static void deliver(const struct barrier_report *report)
 /* False: it has to wait. */
 static bool ask(struct member *member, struct barrier_answer *answer)
 {
+    if (member->told && member->told != world.schedulers)
+        member_counts.failovers[member->report.barrier]++;
     if (member->told != world.schedulers || draw(8) == 0) {
         deliver(&member->report);
         member->told = world.schedulers;
@@ -178,7 +182,8 @@ static bool ask(struct member *member, struct barrier_answer *answer)
     if (happens(4) && !member->report.trouble) /* the answer comes later, or is lost */
         return false;
     const err_t err = sched_barrier_answer(s, &member->report, answer);
-    CHECK(!err || err == E_CONFLICT);
+    if (err && err != E_CONFLICT)
+        violated("the scheduler has forgotten a cut of job %" PRIu64, member->report.job);
     if (err)
         answer->verdict = VERDICT_ABANDONED;
     return answer->verdict != VERDICT_WAITING;
@@ -373,10 +378,10 @@ static void save(const struct task_row *row, struct meeting *cut)
         return;
     }
     member->is_frozen |= barrier == BARRIER_FROZEN;
-    if (barrier == BARRIER_CAPTURED) { /* each member has a stream to the next */
-        const uint64_t from_last = cut->number * (1 + row->rank),
-                       to_next = cut->number * (1 + (row->rank + 1) % row->count);
-        member->report.checksum = from_last ^ to_next ^ happens(20);
+    if (barrier == BARRIER_CAPTURED) { /* each member has a stream to the next, or none has any */
+        const uint64_t streams = cut->number % 3;
+        member->report.checksum =
+            streams * (1 + row->rank) ^ streams * (1 + (row->rank + 1) % row->count) ^ happens(20);
         cut->checksum ^= member->report.checksum;
     }
     arrive(row, cut, barrier, TROUBLE_NONE);
@@ -509,7 +514,7 @@ uint32_t member_work(const struct task_row *row, const struct program *program, 
     const uint32_t cause = step(row, program, code_out);
     *runs_out = member_of(row)->runs;
     if (cause)
-        bury(row);
+        bury(row, cause);
     return cause;
 }
 

@@ -44,6 +44,30 @@ def test_a_jobs_own_options_win(sh):
         assert f"Requeue={requeues}" in sh(f"scontrol show job {job}"), (options, text)
 
 
+def test_jobs_on_several_nodes_are_covered_only_on_request(sh):
+    def job_with(options):
+        job = sh.json(f"job show {submit(sh, f'-H {options}', '')}")
+        return job["count"], job["checkpoint_ms"]
+
+    for words in "", "no":
+        assert "needs an interval" in sh(f"job protect --several-nodes {words}", status=2)
+    assert sh("job protect --several-nodes 5m; job protect") == "5m --several-nodes\n" * 2
+    assert sh.json("job protect") == {"checkpoint_ms": 300000, "several_nodes": True}
+    assert [job_with(options) for options in ("", "-N 2", "-N 2-3", "-N 2 --requeue")] == [
+        (1, 300000), (2, 300000), (2, 300000), (2, 0)]
+    assert sh("job protect 5m") == "5m\n" and job_with("-N 2") == (2, 0)
+
+
+def test_the_last_checkpoint_and_its_obstacle_are_shown(sh):
+    job = submit(sh, "", f"#SHOAL --checkpoint 1s\\n{waiting('clear')}; exec 3</tmp/foreign; sleep 999")
+    sh.until(lambda: "last checkpoint 20" in sh(f"job why {job}"), "it is saved")
+    assert sh(f"sacct -nXP -j {job} -o SystemComment").startswith("last checkpoint 20")
+    sh(f"on {sh(f'squeue -h -j {job} -o %N').strip()} touch /tmp/foreign; touch /data/clear.stop")
+    sh.until(lambda: "; the next is prevented by rank 0: " in sh(f"sacct -nXP -j {job} -o SystemComment"), "it says why")
+    why = sh.json(f"job why {job}")
+    assert why["saved"] and "/tmp/foreign" in why["obstacle"]
+
+
 def test_a_job_that_requeues_itself_keeps_its_files(sh):
     job = submit(sh, "", "[ -e state ] || { touch state; scontrol requeue $SLURM_JOB_ID && sleep 999; }")
     sh(f"job wait {job}")

@@ -636,6 +636,10 @@ uint32_t sched_owners(const struct sched *s, uint32_t first, struct job_owner_ro
 struct move_row sched_move_row(const struct sched_task *task);
 /* The jobs with an id above `after` that had overdue checkpoints in the last plan. Returns the number of rows. */
 uint32_t sched_overdue(const struct sched *s, uint64_t after, struct overdue_row *rows_out, uint32_t capacity);
+/* As moves.saved. Returns the number of rows. */
+uint32_t sched_saved_jobs(const struct sched *s, uint64_t after, struct saved_job_row *rows_out, uint32_t capacity);
+/* As moves.member_nodes. */
+struct node_set sched_member_nodes(const struct sched *s);
 /* The nodes that are up and have a ready task of the job. */
 struct node_set sched_running_nodes(const struct sched *s, const struct sched_job *job);
 /* The nodes that a job's name stands for. */

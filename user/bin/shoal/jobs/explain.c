@@ -2,6 +2,7 @@
 #include "jobs.h"
 
 #include <control/ends.h>
+#include <control/overdue.h>
 
 static void fits_text(const struct control_fit *fit)
 {
@@ -19,15 +20,19 @@ int job_why(const struct job_flags *flags, char **words)
 {
     CONTROL_FIT(fit);
     struct job_row job;
+    struct saved_job_row saved;
     err_t err = control_job_find(control(), words[0], &job);
     if (!err)
         err = control_job_fit(control(), job.id, &fit);
+    if (!err && !flags->json)
+        err = control_job_saved(control(), job.id, &saved);
     if (!err && flags->json) {
         err = control_why_write(control(), &(struct json){.out = stdout}, &job, &fit);
     } else if (!err) {
         job_print_summary(&job, false);
         if (job.reason[0])
             puts(job.reason);
+        print_time("last checkpoint", saved.saved_s);
         print_time("expected start", fit.wait.start_s);
         if (control_job_pending(&job))
             fits_text(&fit);

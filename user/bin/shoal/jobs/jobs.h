@@ -47,7 +47,7 @@ int read_job_file(struct sched_draft *draft, const char *path);
 /* ---- the subcommands of `job` ---- */
 
 struct job_flags {
-    bool json, no_wait, is_long, force, removes, is_folded;
+    bool json, no_wait, is_long, force, removes, is_folded, several_nodes;
     struct control_job_filter filter;
     struct control_log_query logs;
     struct control_stack_query profile;

@@ -1,27 +1,46 @@
 /* job protect: the setting that keeps a job of sbatch from starting again on the partial files of a lost attempt.
  * Such a job goes back exactly, to a checkpoint or to its start, or else it fails.
  *
- * It is off by default, because scripts written for release 0.4 may rely on finding those files. */
+ * It is off by default, because scripts written for release 0.4 may rely on finding those files.
+ * It covers jobs on several nodes only with --several-nodes, because those then get other addresses. */
 #include "settings.h"
 
-#define PROTECTION_KEY ".shoal/protect-batch-jobs"
+#include <control/queue.h>
 
-bool protection_applies(const struct sched_draft *draft, char interval[SETTING_BYTES])
+#define PROTECTION_KEY ".shoal/protect-batch-jobs"
+#define SEVERAL_NODES  " --several-nodes" /* follows the interval in the key, from LEVEL_MEMBERS on */
+
+static void split_setting(struct protection *p)
+{
+    char *option = strstr(p->interval, SEVERAL_NODES);
+    p->covers_several_nodes = option != NULL;
+    if (option)
+        *option = 0;
+}
+
+bool protection_applies(const struct sched_draft *draft, struct protection *p)
 {
     static const char *const own_options[] = {"rerun-lost", "restart", "movable", "checkpoint"};
     for (size_t i = 0; i < sizeof own_options / sizeof *own_options; i++)
         if (sched_draft_has(draft, own_options[i]))
             return false;
-    return setting_read_local(PROTECTION_KEY, interval);
+    if (!setting_read_local(PROTECTION_KEY, p->interval))
+        return false;
+    split_setting(p);
+    return true;
 }
 
-bool protection_add(struct sched_draft *draft)
+bool protection_add(struct sched_draft *draft, bool *is_too_large_out)
 {
-    char interval[SETTING_BYTES];
-    if (!protection_applies(draft, interval))
+    const struct sched_spec *spec = &draft->spec;
+    struct protection p;
+    *is_too_large_out = false;
+    if (!protection_applies(draft, &p))
         return true;
+    const bool is_covered = !spec->allocation || p.covers_several_nodes;
+    *is_too_large_out = spec->allocation && is_covered && (spec->count > SCHED_MEMBERS_MAX || spec->max_nodes);
     return sched_draft_option(draft, "rerun-lost", "no") && sched_draft_option(draft, "note", NOTE_PROTECTED "=yes") &&
-           (draft->spec.allocation || sched_draft_option(draft, "checkpoint", interval));
+           (!is_covered || *is_too_large_out || sched_draft_option(draft, "checkpoint", p.interval));
 }
 
 static bool read_interval(const char *text, uint32_t *ms_out)
@@ -34,20 +53,37 @@ static bool read_interval(const char *text, uint32_t *ms_out)
     return true;
 }
 
+/* Returns an exit status. */
+static int change_setting(const char *interval, bool covers_several_nodes, struct protection *p)
+{
+    uint32_t ms = 0;
+    if (interval && !read_interval(interval, &ms))
+        return STATUS_USAGE;
+    if (!covers_several_nodes)
+        return setting_exchange(PROTECTION_KEY, interval, p->interval);
+    if (!ms)
+        return fail("--several-nodes needs an interval, such as 10m"), STATUS_USAGE;
+    if (control_format_level(control()) < LEVEL_MEMBERS)
+        return fail("--several-nodes needs a newer format level; finish the upgrade with `upgrade finalize`");
+    char setting[SETTING_BYTES];
+    if (snprintf(setting, sizeof setting, "%s" SEVERAL_NODES, interval) >= (int)sizeof setting)
+        return fail("the interval '%s' has too many digits", interval), STATUS_USAGE;
+    return setting_exchange(PROTECTION_KEY, setting, p->interval);
+}
+
 int job_protect(const struct job_flags *flags, char **words)
 {
-    char interval[SETTING_BYTES];
+    struct protection p;
     uint32_t ms;
-    if (words[0] && !read_interval(words[0], &ms))
-        return STATUS_USAGE;
-    const int status = setting_exchange(PROTECTION_KEY, words[0], interval);
+    const int status = change_setting(words[0], flags->several_nodes, &p);
     if (status)
         return status;
-    if (!read_interval(interval, &ms))
+    split_setting(&p);
+    if (!read_interval(p.interval, &ms))
         return 1;
     if (flags->json)
-        printf("{\"checkpoint_ms\":%u}\n", ms);
+        printf("{\"checkpoint_ms\":%u%s}\n", ms, p.covers_several_nodes ? ",\"several_nodes\":true" : "");
     else
-        puts(interval);
+        printf("%s%s\n", p.interval, p.covers_several_nodes ? SEVERAL_NODES : "");
     return 0;
 }

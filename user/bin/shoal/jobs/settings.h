@@ -16,7 +16,13 @@ int setting_exchange(const char *key, const char *wanted, char value_out[SETTING
 
 #define NOTE_PROTECTED "protected"
 
+struct protection {
+    char interval[SETTING_BYTES];
+    bool covers_several_nodes;
+};
+
 int job_protect(const struct job_flags *flags, char **words);
-bool protection_applies(const struct sched_draft *draft, char interval_out[SETTING_BYTES]);
-/* Applies that setting, unless the job has its own options for a loss. False: see draft->error. */
-bool protection_add(struct sched_draft *draft);
+bool protection_applies(const struct sched_draft *draft, struct protection *protection_out);
+/* Applies that setting, unless the job has its own options for a loss. False: see draft->error.
+ * A job that is too large gets no checkpoints, and fails after a loss. */
+bool protection_add(struct sched_draft *draft, bool *is_too_large_out);

@@ -88,6 +88,10 @@ static int fill(struct batch *b)
         node_set_remove(&candidates, node);
         skip(r, node);
     }
+    struct node_set waiting = r->pending;
+    node_set_subtract(&waiting, &b->nodes);
+    const struct node_set first = rollout_first_of(r, &waiting);
+    node_set_intersect(&candidates, &first);
     const uint32_t size = (uint32_t)smaller(r->batch, r->done + 1);
     ASSERT(node_set_count(&b->nodes) <= size && node_set_includes(&r->pending, &b->nodes));
     const struct node_set chosen = spread(&candidates, size - node_set_count(&b->nodes));

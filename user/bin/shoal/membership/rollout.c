@@ -3,6 +3,7 @@
 #include "../shoal.h"
 
 #include <control/node.h>
+#include <control/running_nodes.h>
 #include <control/storage.h>
 #include <idl/cluster.h>
 #include <stdio.h>
@@ -66,6 +67,17 @@ struct node_set rollout_essential(const struct rollout *r)
         if (report->stores[i].state != FS_STORE_SPARE && report->stores[i].state != FS_STORE_FOREIGN)
             node_set_add(&essential, report->stores[i].node);
     return essential;
+}
+
+struct node_set rollout_first_of(const struct rollout *r, const struct node_set *nodes)
+{
+    if (r->force) /* there may be no scheduler to ask */
+        return *nodes;
+    const struct node_set with_members = control_member_nodes(control());
+    struct node_set first = *nodes;
+    node_set_subtract(&first, &with_members);
+    node_set_remove(&first, r->self);
+    return node_set_is_empty(&first) ? *nodes : first;
 }
 
 /* ---- roles ---- */

@@ -5,7 +5,9 @@
  *    healthy.
  * 3. Other nodes count in no quorum and hold no replica, so they reboot in batches (batches.c).
  * 4. A drained node gets neither a vote nor a store. So rule 1 is applied once more, between its drain and its reboot.
- * 5. The node that runs the command comes last. */
+ * 5. The node that runs the command comes last.
+ * 6. Before it come the nodes with members of a job. The drain of one stops the whole job, which the scheduler then
+ *    places on upgraded nodes. So the job stops only once if enough others are done. */
 #pragma once
 
 #include <control/cluster.h>
@@ -36,6 +38,8 @@ bool survey_is_member(const struct survey *s, uint32_t node);
 bool rollout_keep_waiting(uint64_t deadline);
 /* By the survey and a new report of /data. It includes this node. */
 struct node_set rollout_essential(const struct rollout *r);
+/* Those of `nodes` that rule 6 lets go next. */
+struct node_set rollout_first_of(const struct rollout *r, const struct node_set *nodes);
 /* Waits as rule 2 says, and leaves a fresh survey. The messages name `node`. */
 int rollout_await_redundancy(struct rollout *r, uint32_t node);
 

@@ -175,8 +175,9 @@ static void interrupted(int number)
 /* The order begins above this node, so this node comes last. 0: none is pending. */
 static uint32_t next_node(const struct rollout *u)
 {
-    const uint32_t above = node_set_next(&u->pending, u->self);
-    return above ? above : node_set_next(&u->pending, 0);
+    const struct node_set first = rollout_first_of(u, &u->pending);
+    const uint32_t above = node_set_next(&first, u->self);
+    return above ? above : node_set_next(&first, 0);
 }
 
 /* A node can cease to be essential at any time, so the batches get their turn before each single node. */

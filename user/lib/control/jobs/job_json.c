@@ -349,8 +349,12 @@ static void failure_json(const struct task_row *task, const char *why, void *con
 
 err_t control_why_write(struct control *c, struct json *j, const struct job_row *job, const struct control_fit *fit)
 {
+    struct saved_job_row saved;
+    TRY(control_job_saved(c, job->id, &saved));
     json_object(j, NULL);
     job_members(j, job);
+    json_uint(j, "saved", saved.saved_s);
+    json_string(j, "obstacle", saved.obstacle[0] ? saved.obstacle : NULL);
     fits_json(j, fit);
     wait_members(j, &fit->wait);
     json_array(j, "failures");

@@ -1,4 +1,6 @@
-/* The jobs whose checkpoints are overdue. */
+/* How recent the checkpoints of jobs are, and which are overdue. */
+#include <base/compare.h>
+#include <base/try.h>
 #include <control/overdue.h>
 
 #include "../private.h"
@@ -37,4 +39,36 @@ uint32_t control_overdue_tasks(struct control *c, struct control_overdue *o, con
         if (row->job == job->id)
             return row->tasks;
     return 0;
+}
+
+/* As read_page(), it finds none without a scheduler that knows. */
+static err_t read_saved(struct control *c, uint64_t after, struct saved_job_row *rows, uint32_t *count)
+{
+    uint32_t bytes = 0;
+    const err_t err = CALL_ON_SCHEDULER(c, moves_saved, after, *count, rows, *count * (uint32_t)sizeof *rows, &bytes);
+    *count = err ? 0 : bytes / (uint32_t)sizeof *rows;
+    return err == E_BAD_SYSCALL || err == E_NOT_FOUND ? E_OK : err;
+}
+
+err_t control_saved_each(struct control *c, uint32_t most, control_saved_visit *visit, void *context)
+{
+    struct saved_job_row rows[MOVES_SAVED_ROWS_MAX / sizeof(struct saved_job_row)];
+    for (uint64_t after = 0; most;) {
+        const uint32_t wanted = (uint32_t)smaller(most, sizeof rows / sizeof rows[0]);
+        uint32_t count = wanted;
+        TRY(read_saved(c, after, rows, &count));
+        for (uint32_t i = 0; i < count; after = rows[i++].job)
+            visit(&rows[i], context);
+        most = count < wanted ? 0 : most - count;
+    }
+    return E_OK;
+}
+
+err_t control_job_saved(struct control *c, uint64_t job, struct saved_job_row *row_out)
+{
+    uint32_t count = 1;
+    const err_t err = read_saved(c, job - 1, row_out, &count);
+    if (!count || row_out->job != job)
+        *row_out = (struct saved_job_row){.job = job};
+    return err;
 }

@@ -1,4 +1,5 @@
 #include <control/running_nodes.h>
+#include <idl/moves.h>
 
 #include "../private.h"
 
@@ -24,4 +25,13 @@ struct node_set control_running_nodes(struct control *c, struct control_running_
         if (row->job == job->id)
             return row->nodes;
     return of_row;
+}
+
+struct node_set control_member_nodes(struct control *c)
+{
+    struct node_set nodes = {0};
+    uint32_t bytes;
+    if (CALL_ON_SCHEDULER(c, moves_member_nodes, &nodes, sizeof nodes, &bytes))
+        return (struct node_set){0};
+    return nodes;
 }

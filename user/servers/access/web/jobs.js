@@ -145,7 +145,12 @@ function verdicts(why) {
 
 const failure = ({rank, node_name, why}) => element("p", {className: "bad"}, `Rank ${rank} failed${node_name && ` on ${node_name}`}: ${why}`);
 
-export const placement = (why) => [...why.failures.slice(0, FAILURES_SHOWN).map(failure), ...verdicts(why)];
+const lastCheckpoint = ({saved, obstacle}) => [
+  saved ? note(`Last checkpoint: ${new Date(saved * 1000).toLocaleString()}`) : "",
+  obstacle ? element("p", {className: "bad"}, `The next checkpoint is prevented by ${obstacle}`) : "",
+];
+
+export const placement = (why) => [...lastCheckpoint(why), ...why.failures.slice(0, FAILURES_SHOWN).map(failure), ...verdicts(why)];
 
 export function usage({rank, node_name, millicores, memory_bytes, samples}) {
   if (!samples.length) return [note(`Rank ${rank} has no samples. They are kept for tasks that run for at least 10 s.`)];

@@ -475,6 +475,8 @@ components:
       required: [reason, nodes]
       properties:
         <<: *job_fields
+        saved: {type: integer, description: Unix time of the job's last checkpoint; 0 without one}
+        obstacle: {type: string, nullable: true, description: What prevents the next checkpoint}
         nodes:
           type: array
           items:

@@ -97,6 +97,25 @@ static err_t handle_overdue(struct request *r, const struct moves_overdue_in *in
     return E_OK;
 }
 
+static err_t handle_saved(struct request *r, const struct moves_saved_in *in, struct moves_saved_out *out)
+{
+    static struct saved_job_row jobs[MOVES_SAVED_ROWS_MAX / sizeof(struct saved_job_row)];
+    const uint32_t count =
+        sched_saved_jobs(sched, in->after, jobs, (uint32_t)smaller(in->most, sizeof jobs / sizeof jobs[0]));
+    ANSWER_ROWS(out, jobs, count);
+    return E_OK;
+}
+
+static err_t handle_member_nodes(struct request *r, const struct moves_member_nodes_in *in,
+                                 struct moves_member_nodes_out *out)
+{
+    static struct node_set nodes;
+    _Static_assert(sizeof nodes <= MOVES_MEMBER_NODES_NODES_MAX, "the answer has all nodes");
+    nodes = sched_member_nodes(sched);
+    *out = (struct moves_member_nodes_out){(const void *)&nodes, sizeof nodes};
+    return E_OK;
+}
+
 const struct moves_server moves_handlers = {.step = handle_step,
                                             .direct = handle_direct,
                                             .request = handle_request,
@@ -104,4 +123,6 @@ const struct moves_server moves_handlers = {.step = handle_step,
                                             .rows = handle_rows,
                                             .reach = handle_reach,
                                             .barrier = handle_barrier,
+                                            .saved = handle_saved,
+                                            .member_nodes = handle_member_nodes,
                                             .overdue = handle_overdue};

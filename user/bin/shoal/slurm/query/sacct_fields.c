@@ -1,6 +1,8 @@
 /* The fields of sacct. */
 #include "fields.h"
 
+#include <control/overdue.h>
+
 char sacct_unit;
 
 /* Who has stopped a job is not recorded. Only its owner and admins can. */
@@ -134,6 +136,19 @@ static const char *get_requested_memory(const struct slurm_row *row)
     return get_memory(row);
 }
 
+/* Why a job has failed or, while it runs, how far a loss would set it back. */
+static const char *get_system_comment(const struct slurm_row *row)
+{
+    struct saved_job_row saved;
+    if (row->state >= STATE_COMPLETED || row->job->is_array || !row->job->brief.spec.movable)
+        return get_cause(row);
+    slurm_check(control_job_saved(control(), row->job->summary.row.id, &saved));
+    if (saved.obstacle[0])
+        return brief_text("last checkpoint %s; the next is prevented by %s", slurm_date(saved.saved_s, "None"),
+                          saved.obstacle);
+    return saved.saved_s ? brief_text("last checkpoint %s", slurm_date(saved.saved_s, "None")) : "";
+}
+
 /* clang-format off */
 #define FIELD(name, width, get)  {{name, width, false}, get, false}
 #define OF_JOB(name, width, get) {{name, width, false}, get, true}
@@ -224,7 +239,7 @@ const struct sacct_field sacct_fields[] = {
     FIELD("Submit", 19, get_submitted),
     EMPTY("SubmitLine", 20),
     EMPTY("Suspended", 10),
-    OF_JOB("SystemComment", 15, get_cause),
+    OF_JOB("SystemComment", 15, get_system_comment),
     EMPTY("SystemCPU", 10),
     OF_JOB("Timelimit", 10, get_limit),
     OF_JOB("TimelimitRaw", 10, get_limit_minutes),

@@ -131,13 +131,15 @@ static const char *default_name(const struct script *script)
     return strrchr(script->path, '/') ? strrchr(script->path, '/') + 1 : script->path;
 }
 
-/* Only a job on one node has checkpoints, so a range that allows one node must not grow. */
+/* A job with checkpoints has a fixed number of nodes, so a range must not grow if its minimum would get them. */
 static bool would_lose_protection(const struct sched_draft *draft)
 {
-    char interval[SETTING_BYTES];
+    struct protection protection;
     uint32_t min, max;
     request_node_range(&min, &max);
-    return min == 1 && max > 1 && !batch.requeues && protection_applies(draft, interval);
+    if (max <= min || batch.requeues || !protection_applies(draft, &protection))
+        return false;
+    return min == 1 || (protection.covers_several_nodes && min <= SCHED_MEMBERS_MAX);
 }
 
 static void translate(struct sched_draft *draft, const struct script *script)
@@ -157,8 +159,12 @@ static void translate(struct sched_draft *draft, const struct script *script)
     script_add(draft, script);
     set_default(draft, "inherit-env", "yes");
     set_default(draft, "grace", brief_text("%us", KILL_WAIT_S));
-    if (!batch.requeues && !protection_add(draft))
+    bool is_too_large = false;
+    if (!batch.requeues && !protection_add(draft, &is_too_large))
         slurm_submission_fails(draft->error);
+    if (is_too_large)
+        slurm_warn("warning: the job gets no checkpoints, which need a fixed number of at most %u nodes",
+                   SCHED_MEMBERS_MAX);
     if (!batch.requeues && !sched_draft_has(draft, "rerun-lost"))
         snakemake_guard(draft, script);
     set_default(draft, "rerun-lost", batch.requeues ? batch.requeues : "yes");

@@ -1,4 +1,4 @@
-/* The jobs that have tasks whose periodic checkpoints are overdue. */
+/* How recent the checkpoints of jobs are, and which are overdue. */
 #pragma once
 
 #include <abi/move.h>
@@ -20,3 +20,10 @@ struct control_overdue {
 
 /* How many of the job's tasks are overdue. */
 uint32_t control_overdue_tasks(struct control *c, struct control_overdue *o, const struct job_row *job);
+
+typedef void control_saved_visit(const struct saved_job_row *row, void *context);
+
+/* The first `most` unfinished movable jobs that have started, by id. */
+err_t control_saved_each(struct control *c, uint32_t most, control_saved_visit *visit, void *context);
+/* For any other job, the row has no checkpoint and no obstacle. */
+err_t control_job_saved(struct control *c, uint64_t job, struct saved_job_row *row_out);

@@ -15,3 +15,6 @@ struct control_running_nodes {
 
 struct node_set control_running_nodes(struct control *c, struct control_running_nodes *known,
                                       const struct job_row *job);
+
+/* The nodes that have a member of a movable job on several nodes. None, if the scheduler does not tell. */
+struct node_set control_member_nodes(struct control *c);

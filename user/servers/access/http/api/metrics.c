@@ -243,6 +243,43 @@ static bool write_overdue(struct page *p, handle_t cluster)
     return !err;
 }
 
+struct saved_jobs {
+    uint32_t count;
+    struct saved_job_row rows[JOBS_LABELLED_MAX];
+};
+
+static void keep_saved_job(const struct saved_job_row *row, void *context)
+{
+    struct saved_jobs *jobs = context;
+    jobs->rows[jobs->count++] = *row;
+}
+
+static void write_saved_job(struct page *p, const struct saved_job_row *row, uint64_t value)
+{
+    char id[24];
+    snprintf(id, sizeof id, "%llu", (unsigned long long)row->job);
+    SAMPLE(p, value, "id", id, "name", row->name);
+}
+
+static bool write_saved(struct page *p, handle_t cluster)
+{
+    struct saved_jobs *jobs = calloc(1, sizeof *jobs);
+    struct control c;
+    if (!jobs)
+        return false;
+    control_open(&c, cluster, api_deadline());
+    const err_t err = control_saved_each(&c, JOBS_LABELLED_MAX, keep_saved_job, jobs);
+    control_close(&c);
+    family(p, "job_checkpoint_timestamp_seconds", "Unix time of a movable job's last checkpoint, or 0.");
+    for (uint32_t i = 0; i < jobs->count; i++)
+        write_saved_job(p, &jobs->rows[i], jobs->rows[i].saved_s);
+    family(p, "job_checkpoint_prevented", "1 if the last try to save a movable job has failed.");
+    for (uint32_t i = 0; i < jobs->count; i++)
+        write_saved_job(p, &jobs->rows[i], jobs->rows[i].obstacle[0] != 0);
+    free(jobs);
+    return !err;
+}
+
 /* 0 for the lost store of a replaced disk. */
 static uint32_t node_of_store(yyjson_val *store)
 {
@@ -390,7 +427,8 @@ void api_metrics(struct exchange *x)
         return;
     write_nodes(&p, x->cluster);
     bool locks = status.quorum && !status.cannot_commit && write_locks(&p, x->cluster);
-    bool jobs = locks && write_from(&p, x->cluster, list_table_jobs, write_jobs) && write_overdue(&p, x->cluster);
+    bool jobs = locks && write_from(&p, x->cluster, list_table_jobs, write_jobs) && write_overdue(&p, x->cluster) &&
+                write_saved(&p, x->cluster);
     bool fs = locks && write_from(&p, x->cluster, api_fs, write_fs);
     bool fs_usage = fs && write_from(&p, x->cluster, api_fs_usage, write_fs_usage);
     family(&p, "collector_success", "Whether a group of cluster-wide metrics could be read.");
