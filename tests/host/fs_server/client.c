@@ -13,7 +13,7 @@
 bool any_failed;
 handle_t data;
 uint32_t user;
-void (*after_check)(void);
+void (*after_check)(void), (*before_serving)(void);
 static void (*running_test)(void);
 static uint64_t running_seed;
 

@@ -36,6 +36,8 @@ void check_text(const char *path, const char *text);
 
 extern uint32_t calls_without_worker; /* that found all busy, and would have waited in the kernel */
 
+extern void (*before_serving)(void); /* may be NULL. A worker has received a call, and may block here */
+
 void server_start(uint32_t node); /* all handles end */
 void server_restart(void);        /* on node 1. Memories stay, and so do the old server's handles to them */
 void clear_section(char *start, const char *end);
@@ -54,6 +56,7 @@ struct undo_options {
     uint64_t checkpoint, next; /* the number of the task's next journal */
     bool is_always, is_never;  /* --undo */
     bool has_reached_outside, is_of_0_3;
+    uint32_t members, rank; /* of a job that shares its journal */
 };
 
 /* Of the mover that was started last. */
@@ -69,4 +72,5 @@ void mover_creates(void);
 void mover_undoes(void);
 void mover_begins(void);
 void mover_start(void (*what)(void), struct undo_options options);
+void mover_kill(void); /* after its present call. Its files stay open */
 const char *mover_await(void); /* returns the reason of a failure, or "" */

@@ -15,6 +15,7 @@ extern struct fs the_fs;
 struct mover mover;
 struct undo undo;
 static void (*steps)(void);
+static bool is_killed;
 
 /* ---- the process ---- */
 
@@ -28,7 +29,7 @@ void mover_start(void (*what)(void), struct undo_options options)
 {
     extern char __start_mover_bss[], __stop_mover_bss[];
     clear_section(__start_mover_bss, __stop_mover_bss);
-    mover = (struct mover){.task = TASK,
+    mover = (struct mover){.task = TASK + options.rank, .members = options.members, .journaled = true,
                            .number = options.checkpoint,
                            .base = options.next,
                            .owner = user,
@@ -43,6 +44,12 @@ void mover_start(void (*what)(void), struct undo_options options)
     caller_mark = (struct task_mark){0};
     steps = what;
     host_spawn(&the_fs, run_mover, NULL);
+}
+
+void mover_kill(void)
+{
+    is_killed = true;
+    (void)mover_await();
 }
 
 const char *mover_await(void)
@@ -85,6 +92,10 @@ void fail(enum mover_status status, const char *format, ...)
 
 void must(err_t err, const char *what)
 {
+    while (is_killed) {
+        undo.has_ended = true;
+        pause_for(1000000 * SECOND);
+    }
     if (err)
         fail(MOVER_FAILED, "cannot %s: error %u", what, err);
 }

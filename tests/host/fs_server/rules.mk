@@ -1,5 +1,5 @@
 # The file server's request handlers and the mover's undo, on the simulator's sanitized objects; see machine.h.
-#   make sim-undo [SEEDS=N] [SEED=FIRST]   more seeds of test_undo_model.c, without sanitizers
+#   make sim-undo [SEEDS=N] [SEED=FIRST]   more seeds of test_undo_model.c and job_model.c, without sanitizers
 #   make mutants-undo [ONLY=PART]          it must find every mutant of tests/host/fs_server/mutants
 FS_HANDLERS := $(addprefix $(FS)/server/,events.c main.c name_space.c watched.c workers.c) $(wildcard $(FS)/server/paging/*.c) \
   $(addprefix $(FS)/server/requests/,binds.c lock_waiters.c lockers.c refusals.c released.c serve_files.c serve_locks.c \
@@ -10,7 +10,7 @@ FS_MACHINES := $(FS_CORE) lib/base/format.c $(addprefix tests/sim/fs/,departure.
 HOST_SRCS_fs_server := $(FS_HANDLERS) $(FS_UNDO) user/lib/jobs/checkpoint.c lib/base/crc32c.c \
   $(addprefix user/libos/,serve.c stub.c) $(VFS_SERVE) user/lib/pager/cache_table.c \
   $(filter $(foreach name,capture directory file fs inotify names quotas recovery replicas snapshots special transfer,$(GEN)/idl/$(name)_%),$(IDL_SOURCES)) \
-  $(addprefix tests/host/fs_server/,client.c server.c supervisor.c) $(FAKE_KERNEL)
+  $(addprefix tests/host/fs_server/,client.c job_model.c model.c server.c supervisor.c) $(FAKE_KERNEL)
 HOST_ARCHIVES_fs_server := $(FS_MACHINES:%.c=$(SANITIZED)/%.o)
 FS_TEST_FLAGS = -ffunction-sections -D_GNU_SOURCE '-Dthe_fs=(*served_fs)' $(FAKE_KERNEL_FLAGS) -iquote tests/sim/fs -iquote user/bin/mover \
   $(FS_SERVER_FLAGS) $(CONTROL_INCLUDE)
@@ -37,8 +37,8 @@ $(FS_UNDO:%.c=$(BUILD)/sim/%.o): SIM_CFLAGS += $(FS_AS_MOVER)
 $(UNDO_SIM): $(UNDO_SIM_SOURCES:%.c=$(BUILD)/sim/%.o)
 	@$(CLANG) -no-pie $^ $(HOST_LIBS_fs_server) -o $@
 -include $(UNDO_SIM_OWN:%.c=$(BUILD)/sim/%.d)
-SIM_TESTS += $(UNDO_SIM),--seeds,200
-LONG_TESTS_simulators += $(UNDO_SIM),--seed,201,--seeds,2000
+SIM_TESTS += $(UNDO_SIM),--task,--seeds,200 $(UNDO_SIM),--job,--seeds,100
+LONG_TESTS_simulators += $(UNDO_SIM),--task,--seed,201,--seeds,2000 $(UNDO_SIM),--job,--seed,101,--seeds,1000
 
 # $(1) folder of patches, $(2) flags of the files that they change
 undo_mutants = $(PYTHON) tools/check/mutants.py --out $(BUILD)/mutants --compiler $(CLANG) --objects $(BUILD)/sim --only '$(ONLY)' \
@@ -49,4 +49,5 @@ sim-undo: $(UNDO_SIM)
 	@$(UNDO_SIM) --seeds $(SEEDS) --seed $(SEED)
 mutants-undo: $(UNDO_SIM)
 	@$(call undo_mutants,server,)
+	@$(call undo_mutants,handlers,$(UNDO_SIM_FLAGS) $(FS_AS_SERVER))
 	@$(call undo_mutants,mover,$(UNDO_SIM_FLAGS) $(FS_AS_MOVER))

@@ -154,8 +154,13 @@ const struct transfer_server transfer_handlers;
 __typeof__(fs_create) keep_simulated_fs;
 void keep_simulated_fs(struct fs *fs) {}
 
+void tasks_lock(void)
+{
+    if (before_serving)
+        before_serving();
+}
+
 // clang-format off
-void tasks_lock(void) {}
 void tasks_unlock(void) {}
 bool task_is_waiting(handle_t thread) { return true; }
 err_t tasks_relock(err_t result) { return result; }

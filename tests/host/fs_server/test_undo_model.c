@@ -1,6 +1,8 @@
 /* Seeded file operations by a task and by other programs, with a power cut at any moment, also during the undo.
  *
- *     test_undo_model [--seed FIRST] [--seeds COUNT] [--stop] [--trace]
+ *     test_undo_model [--seed FIRST] [--seeds COUNT] [--task | --job] [--stop] [--trace]
+ *
+ * Each seed runs this model of a task, and that of a job (job_model.c).
  *
  * Each byte tells who wrote it, and after which checkpoint. The file system is compared with what it was at the
  * checkpoint and at the loss:
@@ -10,145 +12,25 @@
  *   - A file that another program has open for writing, or has locked, stays as it is.
  *   - It gives up if another program has taken an older name from a file with the task's bytes.
  *   - Every write and every name of another program survives, and no byte of the task is deleted. */
-#include "machine.h"
+#include "model.h"
 
 #include "quorum/lease.h"
-#include "sim.h"
 
 #include <abi/xattr.h>
 #include <idl/directory.h>
 #include <os/syscall.h>
 
-#define WORK       "/w"
-#define FIRST_BYTE 0x80u /* of the task; others write letters */
-#define ITEMS      1024u
 #define OPEN_FILES 3u
-#define PATH_BYTES 160u
-
-struct item {
-    uint64_t directory, inode, bytes, modified_ns, sum, xattrs_sum;
-    uint64_t fresh_bytes; /* that the task has written since its checkpoint */
-    uint32_t kind, mode;
-    bool is_kept; /* in the folder of an undo */
-    char name[32], path[PATH_BYTES];
-};
-
-struct tree {
-    struct item at[ITEMS];
-    uint32_t count;
-};
-
-#define EACH_ITEM(n, tree) for (const struct item *n = (tree)->at; n < (tree)->at + (tree)->count; n++)
 
 static enum { ALONE, BESIDE, SHARING } company;
-static uint32_t home = 1; /* the task's node */
-static uint8_t fresh = FIRST_BYTE;
 static uint64_t checkpoint, journal;
 static uint32_t allocation = 1;
-static struct tree saved, lost, now;
 static handle_t open_files[OPEN_FILES];
 static char last_path[PATH_BYTES] = "/data" WORK "/a"; /* that the task has used */
 static bool has_linked;                                /* the task, since its checkpoint */
 static bool is_running, others_run, has_others_stopped;
 
-/* What other programs have done to an inode since the checkpoint. */
-static struct touched {
-    uint64_t inode, sum, directory;
-    bool is_written, is_moved;
-    bool has_lost_older_name; /* one that it had at the checkpoint */
-    char name[32];
-} touched[ITEMS];
-static uint32_t touched_count;
 static bool has_taken_written_file;
-
-static void trace(const char *who, const char *what, const char *path, const char *to, err_t err)
-{
-    if (world.trace)
-        printf("%9.3f %s: %s %s %s -> %u\n", (double)host_now() / SECOND, who, what, path, to, err);
-}
-
-static struct fs *elsewhere(void)
-{
-    return on(home % 3 + 1);
-}
-
-/* ---- looking ---- */
-
-static void read_item(const char *path, struct item *n)
-{
-    struct array bytes = {0};
-    struct file_attributes a;
-    OK(path_describe(elsewhere(), path, &a));
-    *n = (struct item){.inode = a.inode, .kind = a.kind, .mode = a.mode};
-    struct inode inode;
-    OK(path_lookup(elsewhere(), path, &inode));
-    n->xattrs_sum = checksum(inode.xattrs, 0);
-    value_drop(inode.value);
-    if (a.kind != FILE_REGULAR)
-        return;
-    OK(read_file(elsewhere(), path, &bytes));
-    n->bytes = bytes.bytes;
-    n->modified_ns = a.modified_ns;
-    n->sum = checksum(array_slice(&bytes), 0);
-    EACH (const uint8_t, byte, bytes) {
-        if (*byte == fresh)
-            n->fresh_bytes++;
-    }
-    array_free(&bytes);
-}
-
-static void read_directory(struct tree *tree, const char *path, bool is_kept)
-{
-    struct array names = {0};
-    struct file_attributes directory;
-    if (path_describe(elsewhere(), path, &directory) != E_OK)
-        return;
-    list_names(elsewhere(), path, &names);
-    EACH (const struct name, name, names) {
-        char child[PATH_BYTES];
-        EXPECT(tree->count < ITEMS && snprintf(child, sizeof child, "%s/%s", path, name->text) < (int)sizeof child);
-        struct item *n = &tree->at[tree->count++];
-        read_item(child, n);
-        n->directory = directory.inode;
-        n->is_kept = is_kept;
-        snprintf(n->name, sizeof n->name, "%.31s", name->text);
-        memcpy(n->path, child, sizeof child);
-        if (n->kind == FILE_DIRECTORY)
-            read_directory(tree, child, is_kept);
-    }
-    array_free(&names);
-}
-
-static void read_tree(struct tree *tree)
-{
-    tree->count = 0;
-    read_directory(tree, WORK, false);
-    read_directory(tree, "/.jobs/undone", true);
-}
-
-static const struct item *in_place(const struct tree *tree, uint64_t inode)
-{
-    EACH_ITEM (n, tree)
-        if (n->inode == inode && !n->is_kept)
-            return n;
-    return NULL;
-}
-
-static const struct item *named(const struct tree *tree, uint64_t directory, const char *name, uint64_t inode)
-{
-    EACH_ITEM (n, tree)
-        if (n->directory == directory && n->inode == inode && strcmp(n->name, name) == 0)
-            return n;
-    return NULL;
-}
-
-static struct touched *touch_of(uint64_t inode)
-{
-    for (struct touched *t = touched; t < touched + touched_count; t++)
-        if (t->inode == inode)
-            return t;
-    return NULL;
-}
 
 /* ---- operations ---- */
 
@@ -166,12 +48,6 @@ static void pick_path(char path[PATH_BYTES], bool exists)
         if (exists && path_describe(on(home), path + strlen("/data"), &a) != E_OK)
             a.kind = 0;
     }
-}
-
-static uint64_t pick_offset(void)
-{
-    static const uint64_t limits[] = {1, 100, 5000, 300000};
-    return below(limits[below(4)]);
 }
 
 static void task_write(handle_t file, uint64_t offset)
@@ -458,42 +334,6 @@ static void run_until_loss(void)
 
 /* ---- the rules ---- */
 
-static bool is_alike(const struct item *a, const struct item *b)
-{
-    return a && b && a->sum == b->sum && a->xattrs_sum == b->xattrs_sum && a->bytes == b->bytes && a->mode == b->mode &&
-           a->modified_ns == b->modified_ns;
-}
-
-static void check_unchanged(void)
-{
-    EACH_ITEM (n, &lost)
-        if (!is_alike(n, named(&now, n->directory, n->name, n->inode)))
-            fail("%s has changed, although the undo was not to change anything", n->path);
-    EXPECT(now.count == lost.count);
-}
-
-static void check_exact(void)
-{
-    EACH_ITEM (n, &saved) {
-        const struct touched *t = touch_of(n->inode);
-        const struct item *found = named(&now, n->directory, n->name, n->inode);
-        if (!n->is_kept && !found && !(t && t->has_lost_older_name))
-            fail("%s is missing", n->path);
-        if (!n->is_kept && found && !(t && t->is_written) && !is_alike(n, found))
-            fail("%s is not as at the checkpoint", n->path);
-    }
-    EACH_ITEM (n, &now) {
-        const struct touched *t = touch_of(n->inode);
-        const bool is_theirs = t && t->is_moved, is_older = in_place(&saved, n->inode);
-        if (n->is_kept)
-            continue;
-        if (n->fresh_bytes && (is_older || !is_theirs))
-            fail("%s still has bytes that the task wrote after its checkpoint", n->path);
-        if (!is_theirs && !named(&saved, n->directory, n->name, n->inode))
-            fail("%s is left over", n->path);
-    }
-}
-
 static void check_others(void)
 {
     for (const struct touched *t = touched; t < touched + touched_count; t++) {
@@ -503,18 +343,6 @@ static void check_others(void)
         if (named(&lost, t->directory, t->name, t->inode) && !named(&now, t->directory, t->name, t->inode))
             fail("%s has lost the name by which another program knows it", before->path);
     }
-}
-
-static uint64_t count_fresh_bytes(const struct tree *tree)
-{
-    uint64_t count = 0;
-    EACH_ITEM (n, tree) {
-        const struct item *first = tree->at;
-        while (first->inode != n->inode)
-            first++;
-        count += first == n ? n->fresh_bytes : 0;
-    }
-    return count;
 }
 
 /* Returns a file that another program now has open for writing or has locked, or NULL. */
@@ -574,21 +402,6 @@ static bool recover(void)
     return true;
 }
 
-static void create_files(void)
-{
-    struct opener sparse;
-    char *letters = memset(allocate(200000), 'o', 200000);
-    OK(make_directory(on(1), WORK));
-    OK(make_directory(on(1), WORK "/d"));
-    OK(write_file(on(1), WORK "/a", 0, (struct slice){letters, 10}));
-    OK(write_file(on(1), WORK "/b", 0, (struct slice){letters, 9000}));
-    OK(write_file(on(1), WORK "/d/a", 0, (struct slice){letters, 70000}));
-    OK(write_file(on(1), WORK "/large", 0, (struct slice){letters, 200000}));
-    OK(opener_open(on(1), WORK "/sparse", OPEN_WRITE | OPEN_CREATE, 0644, NO_FENCE, &sparse));
-    OK(opener_write(&sparse, 250000, (struct slice){letters, 100}, NO_ORIGIN));
-    OK(opener_close(&sparse));
-}
-
 static void run_model(void)
 {
     company = below(2) ? SHARING : below(2);
@@ -606,17 +419,19 @@ static void run_model(void)
 int main(int argc, char **argv)
 {
     uint64_t seed = 1, seeds = 6, passed = 0, failed = 0;
-    bool stops = false;
+    bool stops = false, runs_task = true, runs_job = true;
     for (int i = 1; i < argc; i++) {
         world.trace |= strcmp(argv[i], "--trace") == 0;
         stops |= strcmp(argv[i], "--stop") == 0;
+        runs_task &= strcmp(argv[i], "--job") != 0;
+        runs_job &= strcmp(argv[i], "--task") != 0;
         if (strcmp(argv[i - 1], "--seed") == 0)
             seed = strtoull(argv[i], NULL, 10);
         if (strcmp(argv[i - 1], "--seeds") == 0)
             seeds = strtoull(argv[i], NULL, 10);
     }
     for (; passed + failed < seeds && !(stops && failed); seed++) {
-        const bool has_passed = machine_boot("the model", run_model, seed);
+        const bool has_passed = (!runs_task || machine_boot("a task", run_model, seed)) && (!runs_job || machine_boot("a job", run_job_model, seed));
         if (has_passed)
             passed++;
         if (!has_passed)

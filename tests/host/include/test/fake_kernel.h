@@ -42,6 +42,9 @@ void handles_forget(void);
 
 extern struct task_mark caller_mark; /* of the calls from now on */
 
+/* The caller of the newest call with a mark ends, unless that call has. */
+void marked_caller_end(void);
+
 /* For a server without a thread: the sender of each call or IPC_CLOSED runs `receive_one`. */
 void endpoint_serve_inline(handle_t endpoint, void (*receive_one)(void));
 

@@ -20,6 +20,7 @@ struct ipc_call {
 };
 
 struct task_mark caller_mark;
+static struct ipc_call *marked_call;
 
 /* ---- Notifications ---- */
 
@@ -232,8 +233,16 @@ struct ipc_call *ipc_begin(handle_t endpoint, const struct message *m)
     while (*end)
         end = &(*end)->next;
     *end = call;
+    if (call->mark.task)
+        marked_call = call;
     announce(call->endpoint);
     return call;
+}
+
+void marked_caller_end(void)
+{
+    if (marked_call && !marked_call->has_ended)
+        end_call(marked_call, E_UNKNOWN);
 }
 
 bool ipc_has_ended(const struct ipc_call *call)
@@ -256,6 +265,8 @@ err_t ipc_finish(struct ipc_call *call, struct message *answer_out, uint64_t dea
             signal_bits(call->endpoint->bound, NOTIFY_REPLY_CANCELLED);
         end_call(call, call->reply ? E_UNKNOWN : E_NOT_DELIVERED);
     }
+    if (call == marked_call)
+        marked_call = NULL;
     const err_t result = call->result;
     *answer_out = call->message;
     if (call->lent)
