@@ -1,15 +1,15 @@
-"""make bench-moves: how long a movable task pauses on three TCG nodes."""
+"""make bench-moves: how long a movable task or job pauses on three TCG nodes."""
 import argparse
 import contextlib
 import json
 import re
 import statistics
 import sys
-from collections.abc import Generator, Iterator
+from collections.abc import Callable, Generator, Iterator
 
 from shoalcluster.client import Cluster
 
-from . import harness
+from . import harness, members
 from .fleet import NODES, Fleet
 from .jobs import HANG_S, seconds, shell
 from .kind import Kind
@@ -116,6 +116,11 @@ def checkpoints(sizes: list[int], random_percents: list[int]) -> Iterator[Row]:
                 yield from measure_checkpoints(cluster, mib, percent)
 
 
+def on_cluster(measure: Callable[[Cluster], Iterator[Row]]) -> Iterator[Row]:
+    with booted(512) as cluster:
+        yield from measure(cluster)
+
+
 @contextlib.contextmanager
 def booted(node_mib: int) -> Iterator[Cluster]:
     with Fleet("moves", nodes=len(NODES), boot="pvh", direct=True, mem=node_mib, disk_size=8 << 30) as cluster:
@@ -128,14 +133,18 @@ def booted(node_mib: int) -> Iterator[Cluster]:
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("mib", type=int, nargs="*", default=[64, 640], help="sizes of the task")
-    parser.add_argument("--only", choices=["pauses", "rewriting", "checkpoints"], help="`rewriting` is one case of `pauses`")
+    parser.add_argument("--only", choices=["pauses", "rewriting", "checkpoints", "members", "messages", "commits"],
+                        help="`rewriting` is one case of `pauses`")
     parser.add_argument("--moves", type=int, default=3, help="for each median of `pauses`")
     parser.add_argument("--random", type=int, nargs="+", default=[100, 25], metavar="PERCENT",
                         help="for `checkpoints`: the parts of each page that do not compress")
     options = parser.parse_args()
     parts = {"pauses": lambda: pauses(options.mib, options.moves),
              "rewriting": lambda: rewriting(options.mib[0], options.moves),
-             "checkpoints": lambda: checkpoints(options.mib, options.random)}
+             "checkpoints": lambda: checkpoints(options.mib, options.random),
+             "members": lambda: on_cluster(members.cost),
+             "messages": lambda: on_cluster(members.messages),
+             "commits": members.commits}
     return harness.run("moves", parts, ["pauses", "rewriting"] if options.only == "pauses" else options.only and [options.only],
                        workload=harness.workload_of(parser, options))
 

@@ -82,8 +82,8 @@ bench-scale: setup-bench $(BUILD)/sim/scale $(BENCH_PLACING)
 
 BENCH_TARGETS += bench-moves
 .PHONY: bench-moves
-bench-moves: build
-	@PYTHONPATH=tools SHOAL_IMAGE_DIR=$(TESTING) $(PYTHON) -m shoalbench.moves $(MOVES_ARGS)
+bench-moves: setup-test build $(BUILD)/sim/jobs
+	@PYTHONPATH=tools:tests/system/support SHOAL_IMAGE_DIR=$(TESTING) $(PYTHON) -m shoalbench.moves $(MOVES_ARGS)
 
 # BENCH_FS_ARGS="--only peer --divide 10" makes a short trial run.
 BENCH_TARGETS += bench-fs

@@ -12,7 +12,7 @@ enum saved_terminal_kind {
 struct saved_terminal {
     struct terminal_settings settings;
     uint32_t number, columns, rows;
-    uint8_t is_master;            /* the side that was asked */
+    uint8_t is_master;             /* the side that was asked */
     uint8_t has_master, has_slave; /* which sides are open */
     uint8_t had_slave;
 };

@@ -289,7 +289,9 @@ static lwip_err_t greeting_received(void *context, struct tcp_pcb *pcb, struct p
     struct member *m = member_of_greeting(&whole.greeting);
     if (!m)
         return reject(pcb);
-    return whole.greeting.resumes ? resume_stream(m, pcb, &whole) : begin_stream(m, pcb, &whole);
+    if (whole.greeting.resumes)
+        return resume_stream(m, pcb, &whole);
+    return begin_stream(m, pcb, &whole);
 }
 
 static void arrival_failed(void *context, lwip_err_t err)

@@ -72,5 +72,5 @@ void mover_creates(void);
 void mover_undoes(void);
 void mover_begins(void);
 void mover_start(void (*what)(void), struct undo_options options);
-void mover_kill(void); /* after its present call. Its files stay open */
+void mover_kill(void);         /* after its present call. Its files stay open */
 const char *mover_await(void); /* returns the reason of a failure, or "" */

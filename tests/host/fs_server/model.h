@@ -34,8 +34,8 @@ struct touched {
     char name[32];
 };
 
-extern uint32_t home; /* the node with the request handlers and the mover */
-extern uint8_t fresh; /* the byte that is written since the checkpoint */
+extern uint32_t home;                /* the node with the request handlers and the mover */
+extern uint8_t fresh;                /* the byte that is written since the checkpoint */
 extern struct tree saved, lost, now; /* at the checkpoint, before the undo, and after it */
 extern struct touched touched[ITEMS];
 extern uint32_t touched_count;

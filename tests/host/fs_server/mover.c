@@ -29,7 +29,9 @@ void mover_start(void (*what)(void), struct undo_options options)
 {
     extern char __start_mover_bss[], __stop_mover_bss[];
     clear_section(__start_mover_bss, __stop_mover_bss);
-    mover = (struct mover){.task = TASK + options.rank, .members = options.members, .journaled = true,
+    mover = (struct mover){.task = TASK + options.rank,
+                           .members = options.members,
+                           .journaled = true,
                            .number = options.checkpoint,
                            .base = options.next,
                            .owner = user,

@@ -431,7 +431,8 @@ int main(int argc, char **argv)
             seeds = strtoull(argv[i], NULL, 10);
     }
     for (; passed + failed < seeds && !(stops && failed); seed++) {
-        const bool has_passed = (!runs_task || machine_boot("a task", run_model, seed)) && (!runs_job || machine_boot("a job", run_job_model, seed));
+        const bool has_passed = (!runs_task || machine_boot("a task", run_model, seed)) &&
+                                (!runs_job || machine_boot("a job", run_job_model, seed));
         if (has_passed)
             passed++;
         if (!has_passed)

@@ -74,7 +74,8 @@ def test_a_reboot_saves_the_whole_job(sh):
 
 
 def test_an_obstacle_on_one_node_keeps_all_members_running(sh):
-    holder = "srun sh -c '[ $SLURM_PROCID = 0 ] || lock members/held -- sh -c \"touch held; while [ -e held ]; do sleep 0.2; done\"'"
+    holder = ("srun sh -c '[ $SLURM_PROCID = 0 ] || "
+              "lock members/held -- sh -c \"touch held; while [ -e held ]; do sleep 0.2; done\"'")
     run = Run(sh, f"{holder}\n{RING}", "-N2", "--cpu 0.5", "--movable")
     run.until(lambda: "held" in sh(f"ls {run.folder}"), "member 1 has the lock")
     assert "cluster" in sh(f"job suspend {run.job}", status=1)

@@ -9,6 +9,8 @@ from job_cluster import booted
 from movable import await_checkpoints, await_moves, row, stop_all, waiting, without
 from mpi_images import PACKAGES, image_of
 
+ALLOW_ROOT = "export OMPI_ALLOW_RUN_AS_ROOT=1 OMPI_ALLOW_RUN_AS_ROOT_CONFIRM=1"
+
 
 @pytest.fixture(scope="module")
 def sh():
@@ -82,7 +84,8 @@ def assert_counted(text, ranks):
 def test_tasks_keep_their_streams_in_a_move(sh, source):
     digest = sh("seq 100000 | tee /data/w/long | sha256sum").strip()
     job = submit(sh, "-n2 -x node1", "#SHOAL --movable",
-                 f"{source} srun -l sh -c 'read first; echo ready >&2; printf half; {waiting('w')}; {{ echo $first; cat; }} | sha256sum'",
+                 f"{source} srun -l sh -c 'read first; echo ready >&2; printf half; {waiting('w')}; "
+                 "{ echo $first; cat; } | sha256sum'",
                  "seq 3 | while read n; do srun echo $n; done", "srun sh -c 'exit $SLURM_PROCID'; echo $?")
     await_text(sh, job, "ready", 2)
     node = move(sh, job)
@@ -102,7 +105,7 @@ def test_a_task_that_reads_too_late_is_ended(sh):
 @pytest.mark.parametrize("launcher", ["srun", "mpirun"])
 def test_mpi_on_one_node_moves_and_survives_a_power_cut(sh, library, launcher):
     """The second program starts on another node than the one that the job's variables name."""
-    job = submit(sh, "-n2 -x node1", f"#SHOAL --checkpoint 5s --image {library}", "export OMPI_ALLOW_RUN_AS_ROOT=1 OMPI_ALLOW_RUN_AS_ROOT_CONFIRM=1",
+    job = submit(sh, "-n2 -x node1", f"#SHOAL --checkpoint 5s --image {library}", ALLOW_ROOT,
                  f"{launcher} /data/counter /data/w.stop && {launcher} /data/counter /data/w.stop >again")
     await_text(sh, job, "\n", 2)
     first = sh.running(job, 1)
@@ -131,18 +134,22 @@ def test_holders_start_the_agents_of_their_members(sh, branches):
     digest = sh("seq 100000 | tee /data/w/long | sha256sum").strip()
     job = submit(sh, "-N3 -n3", "#SHOAL --movable", f"export SHOAL_STEP_BRANCHES={branches}",
                  "scontrol show hostnames $SLURM_JOB_NODELIST | xargs",
-                 "srun -r1 -l sh -c 'echo $SLURMD_NODENAME' | sort | xargs", "srun -n1 -r2 sha256sum <long; cat long | srun sha256sum",
-                 "srun -n1 -r1 sh -c 'exit 3'; echo $?", "srun -n1 -r1 -o missing/%t true; echo $?", "srun -n1 -r1 srun true 2>&1 | grep -c first")
+                 "srun -r1 -l sh -c 'echo $SLURMD_NODENAME' | sort | xargs",
+                 "srun -n1 -r2 sha256sum <long; cat long | srun sha256sum",
+                 "srun -n1 -r1 sh -c 'exit 3'; echo $?", "srun -n1 -r1 -o missing/%t true; echo $?",
+                 "srun -n1 -r1 srun true 2>&1 | grep -c first")
     names, *lines = finish(sh, job).splitlines()
     first, second, third = names.split()
-    assert lines == [f"0: {second} 1: {third} 2: {first}", *[digest] * 4, f"srun: error: {second}: task 0: Exited with exit code 3", "3",
+    assert lines == [f"0: {second} 1: {third} 2: {first}", *[digest] * 4,
+                     f"srun: error: {second}: task 0: Exited with exit code 3", "3",
                      "srun: error: Could not open missing/0: No such file or directory",
                      f"srun: error: {second}: step-agent: Exited with exit code 1", "1", "1"]
     assert sh(f"sacct -nXP -j {job} -o State").strip() == "COMPLETED"
 
 
 def test_a_killed_srun_leaves_no_process_in_other_members(sh):
-    job = submit(sh, "-N3", "#SHOAL --movable", "srun sh -c 'echo ready; sleep 999' &", "until [ -e kill ]; do sleep 1; done; kill -9 $!", waiting("w"))
+    job = submit(sh, "-N3", "#SHOAL --movable", "srun sh -c 'echo ready; sleep 999' &",
+                 "until [ -e kill ]; do sleep 1; done; kill -9 $!", waiting("w"))
     await_text(sh, job, "ready", 3)
     sh("touch /data/w/kill")
     sh.until(lambda: "step-agent" not in sh("ps -a") and "999" not in sh("ps -a"), "the step has ended")
@@ -151,8 +158,9 @@ def test_a_killed_srun_leaves_no_process_in_other_members(sh):
 
 @pytest.mark.parametrize("launcher", ["srun", "mpirun"])
 def test_mpi_runs_on_members_that_each_share_one_layer(sh, library, launcher):
-    job = submit(sh, "-N2 -n2", f"#SHOAL --movable --image {library}", "export OMPI_ALLOW_RUN_AS_ROOT=1 OMPI_ALLOW_RUN_AS_ROOT_CONFIRM=1",
-                 "srun sh -c 'echo $SLURM_NODEID >/tmp/own'; srun cat /tmp/own | sort >own", f"{launcher} /data/counter /data/w.stop")
+    job = submit(sh, "-N2 -n2", f"#SHOAL --movable --image {library}", ALLOW_ROOT,
+                 "srun sh -c 'echo $SLURM_NODEID >/tmp/own'; srun cat /tmp/own | sort >own",
+                 f"{launcher} /data/counter /data/w.stop")
     await_text(sh, job, "\n", 4)
     assert_counted(finish(sh, job), 2)
     assert sh("cat /data/w/own") == "0\n1\n"

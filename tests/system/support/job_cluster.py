@@ -1,4 +1,4 @@
-"""Three default nodes that take jobs, and a shell on them."""
+"""Nodes that take jobs, by default three, and a shell on them."""
 import contextlib
 import json
 import shlex
@@ -10,8 +10,8 @@ NODES = (1, 2, 3)
 
 
 class Shell:
-    def __init__(self, cluster):
-        self.cluster = cluster
+    def __init__(self, cluster, nodes=NODES):
+        self.cluster, self.nodes = cluster, nodes
 
     def __call__(self, command, node=1, status=0):
         result = self.cluster.exec(node, command, limit=HANG_S)
@@ -45,14 +45,14 @@ class Shell:
         self.cluster.wait_shell(node, HANG_S)
 
     def all_ready(self):
-        self.cluster.wait_quorum(NODES, HANG_S)
-        self.until(lambda: [n["state"] for n in self.json("job nodes")] == ["ready"] * 3, "all nodes take tasks")
+        self.cluster.wait_quorum(self.nodes, HANG_S)
+        self.until(lambda: [n["state"] for n in self.json("job nodes")] == ["ready"] * len(self.nodes), "all nodes take tasks")
 
 
 @contextlib.contextmanager
-def booted(name, **options):
-    with clusters.booted(name, len(NODES), **options) as cluster:
-        shell = Shell(cluster)
+def booted(name, nodes=NODES, **options):
+    with clusters.booted(name, len(nodes), **options) as cluster:
+        shell = Shell(cluster, nodes)
         assert shell.json("job list") == []
         shell.all_ready()
         yield shell

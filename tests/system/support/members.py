@@ -5,7 +5,6 @@ import contextlib
 import itertools
 
 from limits import HANG_S
-from job_cluster import NODES
 from movable import CHECKPOINTS, await_boot, await_checkpoints, row, without
 
 FOLDERS = itertools.count(1)
@@ -14,19 +13,20 @@ FOLDERS = itertools.count(1)
 class Run:
     """One job in a folder of its own. Its script has `command`, in which $1 is the number of steps."""
 
-    def __init__(self, sh, command, shape, options, protection, steps=0):
-        self.sh, self.command, self.shape, self.options = sh, command, shape, options
+    def __init__(self, sh, command, shape, options="", protection="", steps=0, sbatch="sbatch"):
+        self.sh, self.command, self.shape, self.options, self.sbatch = sh, command, shape, options, sbatch
         self.folder = f"/data/run{next(FOLDERS)}"
         sh(f"mkdir {self.folder}")
-        sh.write(f"{self.folder}.sh",
-                 f"#!/bin/sh\n#SBATCH {shape} --no-requeue -o output\n#SHOAL {options} {protection}\n{command}")
-        self.job = int(sh(f"cd {self.folder}; sbatch --parsable {self.folder}.sh {steps}"))
+        own_options = f"#SBATCH --no-requeue\n#SHOAL {options} {protection}\n" if options or protection else ""
+        sh.write(f"{self.folder}.sh", f"#!/bin/sh\n#SBATCH {shape} -o output\n{own_options}{command}")
+        self.job = int(sh(f"cd {self.folder}; {sbatch} --parsable {self.folder}.sh {steps}"))
 
     def show(self):
         return self.sh.json(f"job show {self.job}")
 
     def story(self):
-        return self.sh(f"job why {self.job}; job show {self.job}; job logs --all {self.job} 2>&1 | tail -n 20; tail {self.folder}/output; true")
+        return self.sh(f"job why {self.job}; job show {self.job}; job logs --all {self.job} 2>&1 | tail -n 20; "
+                       f"tail {self.folder}/output; true")
 
     def nodes(self):
         return [task["node"] for task in self.show()["tasks"]]
@@ -100,11 +100,11 @@ class Run:
 
     def lose_power(self):
         with self.continuing():
-            for node in NODES:
+            for node in self.sh.nodes:
                 self.sh.cluster.kill(node)
-            for node in NODES:
+            for node in self.sh.nodes:
                 self.sh.cluster.restart(node)
-            await_boot(self.sh, NODES)
+            await_boot(self.sh, self.sh.nodes)
 
     def checkpoint_files(self, rank, suffix):
         """From the oldest to the newest."""
@@ -119,4 +119,4 @@ class Run:
     def finish_like_an_undisturbed_run(self):
         self.sh(f"touch {self.folder}/stop")
         results = self.results()
-        assert results == Run(self.sh, self.command, self.shape, self.options, "", self.lines()).results()
+        assert results == Run(self.sh, self.command, self.shape, self.options, "", self.lines(), self.sbatch).results()

@@ -62,8 +62,8 @@ bool mpi_set_rank_variables(uint32_t rank, int socket, int fd)
 {
     struct ucred peer;
     return getsockopt(socket, SOL_SOCKET, SO_PEERCRED, &peer, &(socklen_t){sizeof peer}) == 0 &&
-           set_number("SHOAL_PMI_PEER", (uint32_t)peer.pid) &&
-           set_number("PMI_FD", (uint32_t)fd) && set_number("PMI_RANK", rank) && set_number("PMIX_RANK", rank);
+           set_number("SHOAL_PMI_PEER", (uint32_t)peer.pid) && set_number("PMI_FD", (uint32_t)fd) &&
+           set_number("PMI_RANK", rank) && set_number("PMIX_RANK", rank);
 }
 
 /* ---- sockets ---- */

@@ -28,8 +28,8 @@ static void on_closed(struct server *s, uint64_t badge)
 
 _Noreturn void os_main(const struct startup *startup)
 {
-    static const struct service services[] = {FILE_SERVED_BY(&terminal_handlers),
-                                              TERMINAL_SERVED_BY(&session_handlers), CAPTURE_SERVED_BY(&capture_handlers)};
+    static const struct service services[] = {FILE_SERVED_BY(&terminal_handlers), TERMINAL_SERVED_BY(&session_handlers),
+                                              CAPTURE_SERVED_BY(&capture_handlers)};
     err_t err = os_create(os_budget(), OBJECT_ENDPOINT, 0, 0, 0, &console.endpoint);
     if (!err)
         err = os_create(os_budget(), OBJECT_NOTIFICATION, 0, 0, 0, &console.notification);

@@ -78,12 +78,12 @@
 #define LEVEL_PARTITION_GROUPS 8u /* a partition lists groups */
 
 /* Not yet released. */
-#define LEVEL_WRITE_TERMS   9u /* every file server obeys the term in an inode */
-#define LEVEL_STEP_AGENTS   9u /* every node has the agent that starts the ranks of a step */
+#define LEVEL_WRITE_TERMS     9u /* every file server obeys the term in an inode */
+#define LEVEL_STEP_AGENTS     9u /* every node has the agent that starts the ranks of a step */
 #define LEVEL_SAVED_TERMINALS 9u /* a checkpoint holds pseudo-terminals */
-#define LEVEL_SITE_PATHS    9u /* the record of an NFS mount has further options, such as a second path */
-#define LEVEL_SAVED_NFS     9u /* a checkpoint holds open files on NFS, and every node records the first change there */
-#define LEVEL_CLUSTER_LOCKS 9u /* the cluster decides between the locks of an NFS mount */
-#define LEVEL_PLACEMENTS    9u /* an inode tells where a joint commit has put each append */
-#define LEVEL_MEMBERS       9u /* the tasks of a job on several nodes are saved together */
-#define LEVEL_PROXY_MARKS   9u /* a file server can raise the mark of another node's store */
+#define LEVEL_SITE_PATHS      9u /* the record of an NFS mount has further options, such as a second path */
+#define LEVEL_SAVED_NFS       9u /* a checkpoint holds open files on NFS, and every node records the first change there */
+#define LEVEL_CLUSTER_LOCKS   9u /* the cluster decides between the locks of an NFS mount */
+#define LEVEL_PLACEMENTS      9u /* an inode tells where a joint commit has put each append */
+#define LEVEL_MEMBERS         9u /* the tasks of a job on several nodes are saved together */
+#define LEVEL_PROXY_MARKS     9u /* a file server can raise the mark of another node's store */

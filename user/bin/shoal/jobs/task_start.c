@@ -3,8 +3,8 @@
  * step.
  *
  * With --hold it is a rank that only holds its node. It ends when rank 0 does. The rank 0 of an interactive allocation
- * holds too, and ends with its caller's status. With --member it is the holder of steps/holder.h instead, which only the
- * scheduler ends. */
+ * holds too, and ends with its caller's status. With --member it is the holder of steps/holder.h instead, which only
+ * the scheduler ends. */
 #include <cli/exec.h>
 #include <control/ends.h>
 #include <control/processes.h>

@@ -88,7 +88,7 @@ extern struct slurm_members {
     const struct member_host *hosts;
 } slurm_members;
 const char *slurm_node_name(uint32_t node); /* empty: there is no such node */
-uint32_t slurm_cluster_node(uint32_t node);   /* for a member, the node on which it has started */
+uint32_t slurm_cluster_node(uint32_t node); /* for a member, the node on which it has started */
 const char *slurm_own_node_name(void);
 /* A brief_text() such as node[1-3]. */
 const char *slurm_node_list(const uint32_t *nodes, uint32_t count);

@@ -10,7 +10,15 @@
         &(d)->world, &(d)->image, &(d)->files[0], &(d)->files[1], &(d)->files[2], &(d)->programs                       \
     }
 
-enum { IS_OF_SRUN = 1, JOINS_LAYER = 2, APPENDS = 4, HAS_SCRATCH = 8, HAS_TERMINAL = 16, IS_OF_JOB = 32, IS_SAVED = 64 };
+enum {
+    IS_OF_SRUN = 1,
+    JOINS_LAYER = 2,
+    APPENDS = 4,
+    HAS_SCRATCH = 8,
+    HAS_TERMINAL = 16,
+    IS_OF_JOB = 32,
+    IS_SAVED = 64
+};
 
 static uint16_t flags_of(const struct step_details *d)
 {

@@ -10,8 +10,8 @@ struct pipe_state {
     struct waiter *first_waiter, *last_waiter; /* in the order of arrival */
     bool had_writer;
     bool is_wanted; /* an end has been read or polled for input. After a restore, its reader asks again */
-    bool has_gap; /* bytes that were read ahead are lost, and no reader has been told */
-    bool written; /* since its watchers were last told */
+    bool has_gap;   /* bytes that were read ahead are lost, and no reader has been told */
+    bool written;   /* since its watchers were last told */
     struct watch_source watchers;
     uint32_t node;        /* of a named pipe, whose tag is then this pipe + 1; else MEMFS_NONE */
     uint32_t user;        /* who made it; see buffers.h */
@@ -21,7 +21,15 @@ struct pipe_state {
 };
 
 /* A caller whose answer is owed: a reader of an empty pipe or a writer to a full one. */
-enum waiter_op { WAITER_NONE = 0, WAITER_READ, WAITER_READ_BULK, WAITER_WRITE, WAITER_WRITE_BULK, WAITER_OPEN, WAITER_DEMAND };
+enum waiter_op {
+    WAITER_NONE = 0,
+    WAITER_READ,
+    WAITER_READ_BULK,
+    WAITER_WRITE,
+    WAITER_WRITE_BULK,
+    WAITER_OPEN,
+    WAITER_DEMAND
+};
 
 struct waiter {
     uint8_t op;

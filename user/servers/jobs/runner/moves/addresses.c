@@ -153,7 +153,9 @@ err_t addresses_join(struct task *task)
 
 err_t addresses_reconnect(const struct task *task)
 {
-    return task->membership ? net_reconnect(task->membership, DEADLINE_NEVER) : E_OK;
+    if (!task->membership)
+        return E_OK;
+    return net_reconnect(task->membership, DEADLINE_NEVER);
 }
 
 void addresses_leave(struct task *task)

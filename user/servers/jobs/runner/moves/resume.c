@@ -169,8 +169,10 @@ static bool start_afresh(struct task *task, const char *item, struct spawn_end *
     if (!err && task->row.cause == TASK_UNRESTORABLE)
         output_note(task, "starts from the beginning, with its earlier changes to " STORE_MOUNT " in place. It could "
                           "not continue, and `job logs --all` says why");
-    if (!err && task->job->spec.checkpoint_ms)
-        err = task_is_member(task) ? share_journal(task) : begin_journal(task);
+    if (!err && task->job->spec.checkpoint_ms && task_is_member(task))
+        err = share_journal(task);
+    else if (!err && task->job->spec.checkpoint_ms)
+        err = begin_journal(task);
     if (err == E_CONFLICT && task_is_member(task)) {
         movable_abandon(task);
         return false;

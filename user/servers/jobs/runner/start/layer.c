@@ -10,8 +10,8 @@
 static bool shares_layer(const struct task *task, uint64_t job)
 {
     const struct sched_spec *spec = &task->job->spec;
-    return task->row.job == job && (task->phase == PHASE_STARTING || task->phase == PHASE_RUNNING) &&
-           !spec->movable && (spec->allocation ? task_is_slurms(task) : spec->count == 1);
+    return task->row.job == job && (task->phase == PHASE_STARTING || task->phase == PHASE_RUNNING) && !spec->movable &&
+           (spec->allocation ? task_is_slurms(task) : spec->count == 1);
 }
 
 /* A job that is no allocation offers no layer. Only a step of `srun --jobid` asks for it. */
