@@ -23,7 +23,7 @@ enum barrier {
 };
 
 enum member_trouble {
-    TROUBLE_NONE,
+    NO_TROUBLE,
     TROUBLE_BRIEF,   /* in a cut: another one is likely to succeed */
     TROUBLE_LASTING, /* it cannot be saved, or cannot be restored on this node */
     TROUBLE_DAMAGE   /* in a placement: the checkpoint cannot be used on any node */

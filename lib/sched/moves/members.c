@@ -391,7 +391,7 @@ void members_review(struct sched *s, struct sched_job *job)
         cuts_review(s, job);
     else if (members_are_intact(job) && barrier_is_complete(job, BARRIER_RESUMED))
         let_run(s, job);
-    m->trouble = TROUBLE_NONE;
+    m->trouble = NO_TROUBLE;
     if (job->stopped)
         return;
     if (!job->allocated)

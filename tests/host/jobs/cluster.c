@@ -331,6 +331,13 @@ err_t cluster_versions(handle_t service, uint64_t deadline, uint32_t *level_out,
     return E_OK;
 }
 
+err_t cluster_derive_key(handle_t service, uint64_t deadline, uint64_t key_id, const char *purpose,
+                         uint64_t *used_id_out, void *secret_out, uint32_t secret_room, uint32_t *secret_length_out)
+{
+    memset(secret_out, 0, secret_room);
+    return E_OK;
+}
+
 err_t cluster_wait_state(handle_t service, uint64_t deadline, uint32_t state, uint32_t *now_out)
 {
     return E_OK;

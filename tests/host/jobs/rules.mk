@@ -4,7 +4,7 @@ HOST_SRCS_jobs := $(JOBD_SOURCES) $(wildcard user/lib/jobs/*.c lib/sched/*/*.c) 
     jobs/queue.c jobs/running_nodes.c logs/log_files.c logs/log_index.c logs/log_print.c logs/logs.c submit/inputs.c submit/locality.c submit/submit.c) \
   user/lib/cli/lines.c user/lib/images/start.c $(addprefix user/libos/,hosts.c job.c serve.c shares.c stub.c sync.c) \
   $(addprefix lib/base/,crc32c.c format.c sha256.c shares.c) \
-  $(filter $(foreach name,jobs_ scheduler_ moves_ file_ capture_ inotify_ net_,$(GEN)/idl/$(name)%),$(IDL_SOURCES)) \
+  $(filter $(foreach name,jobs_ scheduler_ moves_ file_ capture_ inotify_,$(GEN)/idl/$(name)%),$(IDL_SOURCES)) \
   $(addprefix tests/host/jobs/,boot.c client.c cluster.c libc.c node.c processes.c servers.c system.c) \
   $(FAKE_KERNEL)
 HOST_FLAGS_jobs = -O0 -ffunction-sections -D_GNU_SOURCE -include tests/host/fuzz/bsd_strings.h -DSTORE_MOUNT='"data"' -DTMP_MOUNT='"tmp"' \

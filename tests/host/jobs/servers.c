@@ -4,6 +4,7 @@
 #include <abi/saved.h>
 #include <idl/capture.h>
 #include <idl/names.h>
+#include <idl/net.h>
 #include <os/spawn.h>
 #include <test/unreached.h>
 
@@ -28,6 +29,19 @@ err_t names_open(handle_t service, uint64_t deadline, uint32_t flags, uint32_t m
     if (!current)
         current = handle_new(OBJECT_ENDPOINT, NULL, NULL);
     return os_handle_dup(current, RIGHTS_ALL, file_out);
+}
+
+err_t net_join(handle_t service, uint64_t deadline, uint64_t task, const void *secret, uint32_t secret_length,
+               const void *nodes, uint32_t nodes_length, const void *identity, uint32_t identity_length,
+               handle_t *membership_out)
+{
+    *membership_out = handle_new(OBJECT_ENDPOINT, NULL, NULL);
+    return E_OK;
+}
+
+err_t net_reconnect(handle_t service, uint64_t deadline)
+{
+    return E_OK;
 }
 
 void servers_restart(void)

@@ -247,7 +247,7 @@ static enum member_trouble check_image(const struct task_row *row)
     if (cut && happens(12))
         cut->is_damaged = true;
     if (!cut || !cut->is_damaged)
-        return happens(30) ? TROUBLE_LASTING : TROUBLE_NONE;
+        return happens(30) ? TROUBLE_LASTING : NO_TROUBLE;
     if (start->previous) {
         set_checkpoint(row->job, start->previous);
     } else {
@@ -276,7 +276,7 @@ static void prepare(const struct task_row *row)
     const enum barrier barrier = member->report.barrier + 1;
     if (barrier == BARRIER_UNDONE && row->rank == 0)
         undo(row);
-    arrive(row, member->placement, barrier, barrier == BARRIER_CHECKED ? check_image(row) : TROUBLE_NONE);
+    arrive(row, member->placement, barrier, barrier == BARRIER_CHECKED ? check_image(row) : NO_TROUBLE);
     if (!have_arrived(member->placement, BARRIER_RESUMED))
         return;
     set_of(row->job)->reached = 0;
@@ -384,7 +384,7 @@ static void save(const struct task_row *row, struct meeting *cut)
             streams * (1 + row->rank) ^ streams * (1 + (row->rank + 1) % row->count) ^ happens(20);
         cut->checksum ^= member->report.checksum;
     }
-    arrive(row, cut, barrier, TROUBLE_NONE);
+    arrive(row, cut, barrier, NO_TROUBLE);
 }
 
 static void end_cut(const struct task_row *row, const struct barrier_answer *answer)
@@ -397,7 +397,7 @@ static void end_cut(const struct task_row *row, const struct barrier_answer *ans
         thaw(row, is_captured ? answer->journal : member->journal);
     turns[row->node] = NULL;
     member->report.barrier = BARRIER_NONE;
-    member->report.trouble = TROUBLE_NONE;
+    member->report.trouble = NO_TROUBLE;
     member->has_to_leave &= !answer->is_refused;
     member->is_woken = true;
 }
