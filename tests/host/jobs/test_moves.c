@@ -283,6 +283,8 @@ static void it_is_lost_like_any_other(void)
 
 /* ---- a job with one member ---- */
 
+#define LONG_CHECKPOINTED "command = task 100000 3000 0\ncheckpoint = 2s" /* it outlasts a dozen cuts */
+
 static uint64_t start_member(const char *job_file)
 {
     char text[128];
@@ -294,7 +296,7 @@ static uint64_t start_member(const char *job_file)
 /* Only a failure between the commit of a journal and the switch to it loses the member. */
 static void test_a_members_mover_fails_at_each_barrier_of_a_cut(void)
 {
-    const uint64_t job = start_member(CHECKPOINTED);
+    const uint64_t job = start_member(LONG_CHECKPOINTED);
     for (enum barrier barrier = BARRIER_COPIED; barrier <= BARRIER_SAVED; barrier++) {
         const uint32_t saved = move_of(job).checkpoints;
         AWAIT(move_of(job).checkpoints > saved);
@@ -330,7 +332,7 @@ static void test_a_member_has_left_although_its_mover_fails_after_the_commit(voi
 static void test_a_damaged_manifest(void)
 {
     char path[STORE_PATH_MAX];
-    const uint64_t job = start_member(CHECKPOINTED);
+    const uint64_t job = start_member(LONG_CHECKPOINTED);
     AWAIT(move_of(job).checkpoints);
     suspend(job);
     const struct move_row saved = move_of(job);
@@ -344,7 +346,7 @@ static void test_a_damaged_manifest(void)
 
 static void test_a_member_loses_power(void)
 {
-    const uint64_t job = start_member(CHECKPOINTED);
+    const uint64_t job = start_member(LONG_CHECKPOINTED);
     AWAIT(move_of(job).checkpoints == 4);
     sleep_ms(1500);
 }

@@ -10,7 +10,7 @@ RING = "srun ring $1 $(scontrol show hostnames)"
 
 @pytest.fixture(scope="module")
 def shared():
-    with booted("test_members") as shell:
+    with booted("test_saved_jobs") as shell:
         yield shell
 
 
