@@ -8,6 +8,11 @@
 
 enum { STREAMS = 8, SEEDS = 12, BYTES_MAX = 600000, STEPS_MAX = 400000, ENDS_MAX = 2 * STREAMS };
 
+/* Both servers draw the same random numbers here. One begins so far ahead that their streams get different ids. */
+#define RANDOM_LEAD 50000u
+
+uint32_t port_random(void);
+
 /* ---- the two processes ---- */
 
 static struct side {
@@ -295,7 +300,8 @@ static uint32_t be_member(unsigned seed)
     common_seed = seed;
     own_seed = 2 * seed + rank;
     start_node();
-    machine_run(rank); /* the servers' random numbers start from the clock */
+    for (uint32_t i = 0; i < rank * RANDOM_LEAD; i++)
+        (void)port_random();
     const uint32_t lost = 10 * below(&common_seed, 5);
     path = (struct path){.delay_ms = 2,
                          .lost = lost,

@@ -306,11 +306,14 @@ static void test_bytes_that_lwip_holds_are_saved(void)
     struct stream s = {.from = sockets[0], .total = 1000};
     path.delay_ms = 5;
     stream_send(&s);
-    process_refused_bytes = s.total;
-    machine_run(200);
+    machine_run(1000);
+    process_refused_bytes = 4000; /* more than a frame, and less than the socket's next chunk */
+    s.total = 2000;
+    stream_send(&s);
+    machine_run(1000);
     cut(sockets, ends);
     OK(socket_get(sockets[1], WAIT, SOCKET_UNREAD_BYTES, &queued));
-    CHECK(queued == 0 && ends[0].unsent.count == 0 && ends[1].input.count == s.total);
+    CHECK(queued == 1000 && ends[0].unsent.count == 0 && ends[1].input.count == s.total);
     process_refused_bytes = 0;
     restore(sockets, ends);
     s.to = sockets[1];
