@@ -43,11 +43,12 @@ LONG_TESTS_simulators += $(UNDO_SIM),--task,--seed,201,--seeds,2000 $(UNDO_SIM),
 # $(1) folder of patches, $(2) flags of the files that they change
 undo_mutants = $(PYTHON) tools/check/mutants.py --out $(BUILD)/mutants --compiler $(CLANG) --objects $(BUILD)/sim --only '$(ONLY)' \
   --copy user --copy tests/host --copy $(GEN) --sources '$(UNDO_SIM_SOURCES)' --patches tests/host/fs_server/mutants/$(1) --seeds 1000 \
-  --flags "$(SIM_CFLAGS) $(FS_SIM_CFLAGS) $(subst ',,$(2)) -no-pie $(HOST_LIBS_fs_server)"
+  --flags "$(SIM_CFLAGS) $(subst ',,$(2)) -no-pie $(HOST_LIBS_fs_server)"
 .PHONY: sim-undo mutants-undo
 sim-undo: $(UNDO_SIM)
 	@$(UNDO_SIM) --seeds $(SEEDS) --seed $(SEED)
 mutants-undo: $(UNDO_SIM)
-	@$(call undo_mutants,server,)
+	@$(call undo_mutants,server,$(FS_SIM_CFLAGS))
 	@$(call undo_mutants,handlers,$(UNDO_SIM_FLAGS) $(FS_AS_SERVER))
+	@$(call undo_mutants,main,$(UNDO_SIM_FLAGS) $(FS_AS_SERVER) $(FS_AS_MAIN))
 	@$(call undo_mutants,mover,$(UNDO_SIM_FLAGS) $(FS_AS_MOVER))
