@@ -37,7 +37,7 @@ $(FS_UNDO:%.c=$(BUILD)/sim/%.o): SIM_CFLAGS += $(FS_AS_MOVER)
 $(UNDO_SIM): $(UNDO_SIM_SOURCES:%.c=$(BUILD)/sim/%.o)
 	@$(CLANG) -no-pie $^ $(HOST_LIBS_fs_server) -o $@
 -include $(UNDO_SIM_OWN:%.c=$(BUILD)/sim/%.d)
-SIM_TESTS += $(UNDO_SIM),--task,--seeds,200 $(UNDO_SIM),--job,--seeds,100
+SIM_TESTS += $(UNDO_SIM),--task,--seeds,200 $(UNDO_SIM),--job,--seeds,100 $(foreach seed,1258 2041,$(UNDO_SIM),--job,--seed,$(seed),--seeds,1)
 LONG_TESTS_simulators += $(UNDO_SIM),--task,--seed,201,--seeds,2000 $(UNDO_SIM),--job,--seed,101,--seeds,1000
 
 # $(1) folder of patches, $(2) flags of the files that they change

@@ -1,6 +1,7 @@
 /* Records changes of a file's contents and attributes. The first one under a journal claims the inode. After that, only
  * changes below the tenure's base need a record, with the bytes that they replace. */
 #include "files/file.h"
+#include "files/names/links.h"
 #include "journal/journal.h"
 
 #define CLAIMS_MAX  3u    /* for one change. It needs more only if writers without the journal keep changing the file */
@@ -176,10 +177,26 @@ static err_t require_current(const struct file *file)
     return is_current ? E_OK : E_CONFLICT;
 }
 
+/* An inode lists its last link until the reaper of the node that removed it has run. If another member did that before
+ * the checkpoint, the undo would blame another program for the missing name. */
+static err_t drop_removed_name(struct fs *fs, struct inode *inode)
+{
+    EACH (const struct link, link, inode->links) {
+        if (link->id & LINK_HIDDEN)
+            continue;
+        const err_t err = links_require(fs, inode->value->id, link->id);
+        if (err != E_NO_ENTRY)
+            return err;
+    }
+    inode->links = NO_BYTES;
+    return E_OK;
+}
+
 static err_t record_attempt(struct journal *j, struct file *file, const struct inode *next, bool writes,
                             struct claim_attempts *attempts)
 {
     struct array claim = {0};
+    struct inode claimed = file->inode;
     const uint64_t state[] = {inode_digest(&file->inode), inode_tenure(&file->inode).token, j->inode};
     const uint64_t digest = checksum(SLICE_OF(state), 0);
     if (attempts->tenure.journal && attempts->digest == digest)
@@ -187,10 +204,12 @@ static err_t record_attempt(struct journal *j, struct file *file, const struct i
     if (inode_tenure(&file->inode).journal != j->inode) {
         if (attempts->count == CLAIMS_MAX)
             return journal_abandon(j, "written to a file in /data together with another program");
-        TRY(require_current(file));
+        if (j->number & JOURNAL_OF_JOB && claimed.fields.header.type == FILE_REGULAR)
+            TRY(drop_removed_name(file->fs, &claimed));
+        TRY(require_current(file)); /* last, so that a name that has just changed is not dropped */
         attempts->count++;
     }
-    struct tenure tenure = claim_encode(&claim, j, &file->inode, fs_token(j->fs));
+    struct tenure tenure = claim_encode(&claim, j, &claimed, fs_token(j->fs));
     const err_t err = record(j, file, next->fields.bytes, writes, array_slice(&claim), &tenure);
     array_free(&claim);
     TRY(err);
