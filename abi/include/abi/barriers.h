@@ -33,7 +33,8 @@ struct barrier_report {
     uint64_t fence, job;
     uint32_t node, allocation;
     uint64_t cut;         /* its number, with the barriers of a cut */
-    uint64_t checksum;    /* with BARRIER_CAPTURED: of its streams. The XOR over all members is 0 */
+    uint64_t checksum;    /* with BARRIER_CAPTURED: of its streams. The XOR over all members is 0.
+                           * With BARRIER_RESUMED: the id of the key from which it has derived the job's secret */
     uint8_t barrier;      /* enum barrier */
     uint8_t trouble;      /* enum member_trouble. With any, it will not reach the barrier */
     uint8_t has_to_leave; /* with BARRIER_NONE: its node is about to shut down */

@@ -42,6 +42,14 @@ static bool is_current(const struct sched_job *job, const struct barrier_report 
     return m->cut.number && m->cut.number == report->cut;
 }
 
+/* False: an earlier member has derived the job's secret from another key, so the two could not connect. */
+static bool note_key(struct sched_members *m, uint64_t key_id)
+{
+    if (!m->arrived[BARRIER_RESUMED])
+        m->checksum = key_id;
+    return m->checksum == key_id;
+}
+
 bool sched_barrier_report(struct sched *s, const struct barrier_report *report)
 {
     ASSERT(report->barrier < BARRIERS && report->trouble <= TROUBLE_DAMAGE);
@@ -59,6 +67,10 @@ bool sched_barrier_report(struct sched *s, const struct barrier_report *report)
         barriers_note_trouble(m, task->row.rank, report->trouble, report->reason);
         if (m->phase == MEMBERS_STARTING)
             base_format(task->move->row.reason, sizeof task->move->row.reason, "%s", m->trouble_reason);
+        return true;
+    }
+    if (report->barrier == BARRIER_RESUMED && !note_key(m, report->checksum)) {
+        barriers_note_trouble(m, task->row.rank, TROUBLE_LASTING, "the cluster key has changed meanwhile");
         return true;
     }
     if (report->barrier == BARRIER_CAPTURED && task->move->barrier < BARRIER_CAPTURED)

@@ -376,6 +376,25 @@ static void test_damage_sends_all_to_the_previous_checkpoint(void)
     CHECK_STRING(job(id).reason, "rank 1 cannot continue: bad");
 }
 
+static void test_members_with_different_keys_are_placed_again(void)
+{
+    begin(3);
+    const uint64_t id = start(SOLVER);
+    world.drained[member(id, 1)->row.node] = true;
+    plan();
+    const uint64_t checkpoint = leave(id);
+    const struct barrier_report old_key = {.barrier = BARRIER_RESUMED, .checksum = 7},
+                                new_key = {.barrier = BARRIER_RESUMED, .checksum = 8};
+    CHECK_EQUAL(report_of(id, 0, old_key).verdict, VERDICT_WAITING);
+    CHECK_EQUAL(report_of(id, 1, new_key).verdict, VERDICT_ABANDONED);
+    obey_stops();
+    pass_time(60000);
+    CHECK(ask(id).checkpoint == checkpoint && ask(id).exact);
+    CHECK_EQUAL(report_of(id, 0, new_key).verdict, VERDICT_WAITING);
+    CHECK_EQUAL(report_of(id, 1, new_key).verdict, VERDICT_PASSED);
+    CHECK(save(id) > checkpoint && member(id, 1)->row.attempt == 1);
+}
+
 static void test_a_job_without_its_record_fails(void)
 {
     const char *const values[] = {"nonsense", NULL};
@@ -408,6 +427,7 @@ int main(void)
     RUN(test_without_a_journal_a_loss_costs_the_attempt);
     RUN(test_a_job_without_a_checkpoint_goes_back_to_its_start);
     RUN(test_damage_sends_all_to_the_previous_checkpoint);
+    RUN(test_members_with_different_keys_are_placed_again);
     RUN(test_a_job_without_its_record_fails);
     return 0;
 }

@@ -96,6 +96,7 @@ struct passage {
     uint64_t cut;                 /* 0: it is being placed */
     enum barrier passed;
     uint32_t saved_allocation; /* of the image that it is restored from */
+    uint64_t key_id;           /* of the cluster key from which it has derived the job's secret */
     bool is_abandoned;
     bool stays_frozen; /* whatever becomes of its mover */
 };

@@ -1,5 +1,6 @@
 /* See addresses.h. Each node derives the job's secret by itself, from the cluster key and the allocations of all
- * members. So the secret is stored nowhere, and changes with each placement. */
+ * members. So the secret is stored nowhere, and changes with each placement. If a key rotation gives the members
+ * different secrets, the scheduler sees that at BARRIER_RESUMED and places them again. */
 #include "addresses.h"
 
 #include <abi/cluster.h>
@@ -24,6 +25,7 @@ struct placement {
     struct task_row rows[SCHEDULER_TASKS_ROWS_MAX / sizeof(struct task_row)];
     uint32_t nodes_ipv4[MEMBERS_MAX];
     uint8_t secret[SHA256_BYTES];
+    uint64_t key_id;
     struct member_identity identity;
 };
 
@@ -85,7 +87,8 @@ static err_t derive_secret(struct placement *p)
 {
     uint8_t key[CLUSTER_DERIVE_KEY_SECRET_MAX];
     struct sha256 hash;
-    TRY(cluster_derive_key(job_server.cluster, os_deadline_ms(CALL_MS), 0, "members", NULL, key, sizeof key, NULL));
+    TRY(cluster_derive_key(job_server.cluster, os_deadline_ms(CALL_MS), 0, "members", &p->key_id, key, sizeof key,
+                           NULL));
     sha256_begin(&hash);
     sha256_add(&hash, key, sizeof key);
     sha256_add(&hash, &p->rows[0].job, sizeof p->rows[0].job);
@@ -147,6 +150,7 @@ err_t addresses_join(struct task *task)
     err_t err = find_placement(task, p);
     if (!err)
         err = announce(task, p);
+    task->keeping.passage.key_id = p->key_id;
     free(p);
     return err;
 }

@@ -56,7 +56,8 @@ static bool arrive(struct task *task, enum barrier barrier, uint64_t checksum)
 
 bool barrier_pass(struct task *task, enum barrier barrier)
 {
-    return arrive(task, barrier, 0) && !task->keeping.passage.is_abandoned;
+    const struct passage *p = &task->keeping.passage;
+    return arrive(task, barrier, barrier == BARRIER_RESUMED ? p->key_id : 0) && !p->is_abandoned;
 }
 
 void barrier_give_up(struct task *task, enum member_trouble trouble, const char *reason)
