@@ -368,6 +368,13 @@ static enum move_wish wish_for(const struct sched *s, const struct sched_task *t
     return !job_is_service(task->job) || sched_fits_somewhere(s->nodes, &demand) ? WISH_DRAIN : WISH_NONE;
 }
 
+/* Nobody waits for the refusal of such a request, so the next checkpoint may remove its reason. */
+static bool is_withdrawn(const struct sched *s, const struct sched_task *task, enum move_wish next)
+{
+    const enum move_wish last = task->move->row.wish;
+    return next == WISH_NONE && (last == WISH_SUSPEND || (last == WISH_DRAIN && !task_must_leave(s, task)));
+}
+
 void moves_review(struct sched *s, struct sched_job *job)
 {
     for (struct sched_task *task = job->allocated ? job->tasks : NULL; task; task = task->next) {
@@ -376,7 +383,7 @@ void moves_review(struct sched *s, struct sched_job *job)
         const enum move_wish wish = task_is_allocated(task) ? wish_for(s, task) : move->wish;
         if (!task_is_allocated(task) || (wish == move->wish && !wish == !(task->row.flags & TASK_LEAVING)))
             continue;
-        if (wish == WISH_DRAIN || (wish == WISH_SUSPEND && move->wish != wish))
+        if (wish == WISH_DRAIN || (wish == WISH_SUSPEND && move->wish != wish) || is_withdrawn(s, task, wish))
             move->refused = move->refused && task->row.stop;
         move->wish = (uint8_t)wish;
         move->force = wish == WISH_SUSPEND ? job->force : wish == WISH_MOVE && move->force;

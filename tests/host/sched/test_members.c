@@ -298,6 +298,27 @@ static void test_an_obstacle_is_shown_with_the_last_checkpoint(void)
     CHECK_EQUAL(sched_saved_jobs(s, id, &row, 1), 0);
 }
 
+static void test_a_checkpoint_outdates_the_refusal_of_a_withdrawn_request(void)
+{
+    begin(3);
+    const uint64_t id = start(SOLVER);
+    for (uint32_t drains = 0; drains < 2; drains++) {
+        struct saved_job_row row;
+        const uint32_t node = member(id, 1)->row.node;
+        world.drained[node] = drains;
+        sched_suspend(s, sched_find(s, id), !drains, false, world.refusal);
+        plan();
+        refuse(id, 0, TROUBLE_LASTING);
+        world.drained[node] = false;
+        sched_suspend(s, sched_find(s, id), false, false, world.refusal);
+        plan();
+        CHECK(strstr(job(id).reason, "it has a device open"));
+        save(id);
+        CHECK_STRING(job(id).reason, "");
+        CHECK(sched_saved_jobs(s, 0, &row, 1) == 1 && !row.obstacle[0]);
+    }
+}
+
 /* It cannot know whether that cut's journal was committed. */
 static void test_a_deposed_scheduler_does_not_judge_a_later_cut(void)
 {
@@ -421,6 +442,7 @@ int main(void)
     RUN(test_each_member_needs_its_own_kind_of_cpu);
     RUN(test_jobs_that_share_nodes_take_turns);
     RUN(test_an_obstacle_is_shown_with_the_last_checkpoint);
+    RUN(test_a_checkpoint_outdates_the_refusal_of_a_withdrawn_request);
     RUN(test_a_deposed_scheduler_does_not_judge_a_later_cut);
     RUN(test_the_result_is_that_of_the_script);
     RUN(test_a_failure_that_a_loss_has_caused_is_no_result);
