@@ -20,7 +20,7 @@ int job_why(const struct job_flags *flags, char **words)
 {
     CONTROL_FIT(fit);
     struct job_row job;
-    struct saved_job_row saved;
+    struct saved_job_row saved = {0};
     err_t err = control_job_find(control(), words[0], &job);
     if (!err)
         err = control_job_fit(control(), job.id, &fit);
