@@ -128,7 +128,7 @@ static void close_if_open(int fd)
 static err_t run_agent(const struct order *o, int socket, struct group_end *ended_out)
 {
     int up[2] = {-1, -1}, messages[2] = {-1, -1};
-    struct spawned process;
+    struct spawned process = {0};
     err_t err = E_NO_MEMORY;
     if (pipe2(up, O_CLOEXEC) == 0 && pipe2(messages, O_CLOEXEC) == 0)
         err = spawn_agent(o, socket, up[1], messages[1], &process);

@@ -126,7 +126,7 @@ static bool read_to_end(struct link *l)
 
 static err_t run_local(struct link *l, struct group_end *ended_out)
 {
-    struct spawned process;
+    struct spawned process = {0};
     err_t err = os_spawn_service(DEADLINE_NEVER, &l->launch.spawn.service);
     if (!err) {
         err = launch_run(&l->launch, &process);
