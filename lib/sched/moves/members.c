@@ -425,8 +425,9 @@ bool members_reason(const struct sched_job *job, char *to, uint32_t capacity)
 {
     const struct sched_members *m = job->members;
     if (m->fate == FATE_LOST && continues(job) && !job->stopped) {
-        base_format(to, capacity, "rank %u was %s, so all ranks go back to their %s", m->culprit,
-                    m->cause == TASK_NOT_SAVED ? "preempted" : "lost", m->move.row.checkpoint ? "checkpoint" : "start");
+        const char *event = m->cause == TASK_NOT_SAVED ? "preempted" : "lost";
+        const char *goal = m->move.row.checkpoint ? "checkpoint" : "start";
+        base_format(to, capacity, "rank %u was %s, so all ranks go back to their %s", m->culprit, event, goal);
         return true;
     }
     if (m->phase != MEMBERS_STARTING || !members_are_intact(job))

@@ -54,11 +54,13 @@ static struct tcp_pcb *finish(struct greeting *g)
     }
     if (g->caller) {
         struct member *m = g->caller->in_job->member;
+        ASSERT(g->caller->in_job->call == g && m->calls > 0);
         g->caller->in_job->call = NULL;
         m->calls--;
         if (m->to_call.next && !m->turn.link)
             timer_set(&m->turn, timer_now_us());
     } else {
+        ASSERT(arrival_count > 0);
         chain_leave(&g->in_arrivals);
         arrival_count--;
     }
@@ -154,6 +156,7 @@ err_t greeting_call(struct sock *s)
     struct member_socket *j = s->in_job;
     const ip_addr_t to = IPADDR4_INIT(j->member->nodes[j->peer_rank].addr);
     const uint16_t port = MEMBER_FIRST_PORT + j->peer_port % MEMBER_PORTS;
+    ASSERT(!s->tcp && !j->call); /* a stream has at most one carrier */
     if (ip_addr_isany(netif_ip_addr4(&net.netif)) || ip_addr_isany_val(to))
         return E_UNREACHABLE;
     struct greeting *g = heap_allocate(sizeof *g);

@@ -79,7 +79,8 @@ static err_t lock_bytes(struct opener *o, uint8_t type, uint64_t first)
 
 static void change_contents(struct opener *o, bool may_shrink)
 {
-    const uint64_t choice = below(may_shrink ? 20 : 17), offset = below(below(2) ? 10000 : OUTPUT_BYTES);
+    const uint64_t choice = below(may_shrink ? 20 : 17);
+    const uint64_t offset = below(below(2) ? 10000 : OUTPUT_BYTES);
     struct vfs_allocation hole = {ALLOCATE_PUNCH, offset, offset + 1 + below(100000)};
     if (choice < 12) {
         write_fresh(o, offset);

@@ -62,7 +62,7 @@ def test_the_last_checkpoint_and_its_obstacle_are_shown(sh):
     job = submit(sh, "", f"#SHOAL --checkpoint 1s\\n{waiting('clear')}; exec 3</tmp/foreign; sleep 999")
     sh.until(lambda: "last checkpoint 20" in sh(f"job why {job}"), "it is saved")
     assert sh(f"sacct -nXP -j {job} -o SystemComment").startswith("last checkpoint 20")
-    sh(f"on {sh(f'squeue -h -j {job} -o %N').strip()} touch /tmp/foreign; touch /data/clear.stop")
+    sh("touch /tmp/foreign /data/clear.stop", node=sh.running(job, 1)[0])
     sh.until(lambda: "; the next is prevented by rank 0: " in sh(f"sacct -nXP -j {job} -o SystemComment"), "it says why")
     why = sh.json(f"job why {job}")
     assert why["saved"] and "/tmp/foreign" in why["obstacle"]

@@ -59,6 +59,7 @@ static size_t await_output(struct link *l, char *block)
         member_sleep(&l->queued);
     }
     const size_t bytes = l->is_over ? 0 : agent_take_output(member.agent, l->index, block, LINK_BYTES);
+    ASSERT(bytes || l->is_over); /* or the writer would close the link of a child that runs */
     l->is_writing = bytes != 0;
     member_unlock();
     return bytes;
