@@ -121,6 +121,7 @@ void pages_begin_saving(void);
 void page_hash(const void *page, uint64_t hash_out[2]);
 /* Each stores or sends the pages, and in the final capture adds their records. Two return how many there are. */
 uint64_t pages_save_process(handle_t process, uint64_t serial);
+void pages_save_settled(void); /* ends the early copy of the processes, whose handles are still open */
 uint64_t pages_save_memory(handle_t memory, uint64_t offset, uint64_t end, uint64_t id);
 void pages_save_fixed(const struct object *o, uint64_t offset, uint64_t end);
 void pages_save_file(handle_t file, uint64_t bytes, uint64_t id);

@@ -5,11 +5,16 @@
  *
  * A checkpoint refers to the pages of up to 31 earlier ones, and stops using a file of which less than a quarter is
  * live. Reused pages are read back, and stored again if their file is damaged. A task that leaves has all of them
- * checked, and a periodic checkpoint a different eighth each time. */
+ * checked, and a periodic checkpoint a different eighth each time.
+ *
+ * The early copy looks twice at a process's page that no file has yet, and stores it only if it has not changed in
+ * between. A solver rewrites most of its memory all the time, and the final capture would store that again. */
 #include <abi/paging.h>
 #include <base/assert.h>
 #include <base/sha256.h>
+#include <base/vector.h>
 #include <errno.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/random.h>
 
@@ -145,10 +150,15 @@ void pages_begin_saving(void)
         pack_create();
 }
 
-static struct page store(uint64_t at, const void *bytes)
+static struct page identify(uint64_t at, const void *bytes)
 {
     struct page p = {.at = at};
     page_hash(bytes, p.hash);
+    return p;
+}
+
+static struct page store(struct page p, const void *bytes)
+{
     uint64_t place = map_get(&stored, p.hash[0], p.hash[1]);
     if (!place)
         map_set(&stored, p.hash[0], p.hash[1], place = (uint64_t)own_pack << 32 | (pack_add(bytes) + 1));
@@ -188,15 +198,68 @@ static void list_add(struct page page)
 
 static void store_and_list(uint64_t at, const void *bytes)
 {
-    list_add(store(at, bytes));
+    list_add(store(identify(at, bytes), bytes));
 }
 
-static struct page copied_earlier(uint64_t process, uint64_t at)
+struct new_page {
+    handle_t process;
+    uint64_t serial;
+    struct page page;
+};
+
+static VECTOR(struct new_page) new_pages; /* that await the early copy's second look, in the order of the first */
+
+static void look_first(handle_t process, uint64_t serial, uint64_t at, const void *bytes)
 {
-    const uint64_t known = map_get(&earlier, process, at);
-    if (!known)
-        fail(MOVER_FAILED, "a page was saved without a record");
-    return copied[known - 1];
+    const struct page p = identify(at, bytes);
+    if (map_get(&stored, p.hash[0], p.hash[1]))
+        remember(serial, store(p, bytes));
+    else
+        *VECTOR_ADD(&new_pages, resize) = (struct new_page){process, serial, p};
+}
+
+/* Reading marks a page anew, so the range must have no page that is remembered. */
+static void look_again(const struct new_page *first, size_t count)
+{
+    struct page_batch b = {.next = first->page.at, .end = first->page.at + count * PAGE_BYTES};
+    for (const uint8_t *bytes = batch_read(first->process, &b, true); bytes;
+         bytes = batch_read(first->process, &b, true)) {
+        for (uint32_t i = 0; i < b.count; i++, bytes += PAGE_BYTES) {
+            const struct new_page *seen = first + (b.entries[i] - first->page.at) / PAGE_BYTES;
+            ASSERT(seen < first + count);
+            if (has_hash(bytes, &seen->page))
+                remember(seen->serial, store(seen->page, bytes));
+        }
+    }
+}
+
+void pages_save_settled(void)
+{
+    const struct new_page *end = new_pages.at + new_pages.count;
+    size_t count;
+    for (const struct new_page *first = new_pages.at; first < end; first += count) {
+        count = 1;
+        while (first + count < end && first[count].serial == first->serial &&
+               first[count].page.at == first->page.at + count * PAGE_BYTES)
+            count++;
+        look_again(first, count);
+    }
+    free(new_pages.at);
+    memset(&new_pages, 0, sizeof new_pages);
+}
+
+/* A page that has last changed between the two looks is marked as unchanged, although no file has it. */
+static struct page unchanged_page(handle_t process, uint64_t serial, uint64_t at)
+{
+    static uint64_t bytes[WORDS];
+    const uint64_t known = map_get(&earlier, serial, at);
+    if (known)
+        return copied[known - 1];
+    struct page_batch one = {.next = at, .end = at + PAGE_BYTES, .pages = (uint64_t)bytes};
+    must(kernel(OP_CAPTURE_PAGES, process, (uint64_t)&one, 0, 0).err, "read the task's memory");
+    if (one.count != 1)
+        fail(MOVER_FAILED, "a page of the frozen task has vanished");
+    return store(identify(at, bytes), bytes);
 }
 
 /* The early copy counts for one more reading, which marks the pages anew. */
@@ -216,15 +279,14 @@ uint64_t pages_save_process(handle_t process, uint64_t serial)
             break;
         for (const uint64_t *e = b.entries; e < b.entries + b.count; e++) {
             if (*e & PAGE_UNCHANGED) {
-                list_add(copied_earlier(serial, *e - PAGE_UNCHANGED));
+                list_add(unchanged_page(process, serial, *e - PAGE_UNCHANGED));
                 continue;
             }
-            const struct page page = store(*e, bytes);
-            bytes += PAGE_BYTES;
             if (capture.final)
-                list_add(page);
+                store_and_list(*e, bytes);
             else
-                remember(serial, page);
+                look_first(process, serial, *e, bytes);
+            bytes += PAGE_BYTES;
         }
     }
     list_flush();

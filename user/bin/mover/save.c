@@ -428,6 +428,7 @@ static void copy_early(void)
     nodes_save(false, true);
     for (const struct process *p = processes; p < processes + process_count; p++)
         pages_save_process(p->handle, p->serial);
+    pages_save_settled();
     forget_all();
 }
 
