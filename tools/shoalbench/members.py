@@ -122,14 +122,16 @@ def cost(cluster: Cluster) -> Iterator[Row]:
 
 
 def messages(cluster: Cluster) -> Iterator[Row]:
-    """The two kinds of job alternate, so that a change of the host's speed affects both."""
+    """The two kinds of job alternate, and the best run of each counts, because a busy host only ever adds time."""
     add_image(cluster, "mpich", debian_image(ping_pong.PACKAGES))
 
     def latency_ns(options: str) -> float:
         job = submit(cluster, 2, f"--image mpich {options}", f"srun {NETPIPE}", "--wait")
         return ping_pong.latency_ns(shell(cluster, f"cat /data/{job}.out"))
-    ratios = [latency_ns("--checkpoint 1h") / latency_ns("") for _ in range(NETPIPE_RUNS)]
-    yield Row("NetPIPE's latency between checkpoints, against a job without them", statistics.median(ratios), "at most", 1.03,
+    saved, plain = zip(*((latency_ns("--checkpoint 1h"), latency_ns("")) for _ in range(NETPIPE_RUNS)))
+    for name, runs in (("with", saved), ("without", plain)):
+        print(f"  Runs {name} checkpoints, µs:", *(round(ns / 1000) for ns in runs), flush=True)
+    yield Row("NetPIPE's latency between checkpoints, against a job without them", min(saved) / min(plain), "at most", 1.03,
               kind=Kind.RATIO)
 
 
