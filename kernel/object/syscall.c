@@ -9,19 +9,12 @@
 #include <kernel/system.h>
 
 static err_t (*const plain_calls[SYS_COUNT + 1])(struct trap_frame *f) = {
-    [SYS_handle_dup] = sys_handle_dup,
-    [SYS_handle_close] = sys_handle_close,
-    [SYS_handle_mint] = sys_handle_mint,
-    [SYS_handle_revoke] = sys_handle_revoke,
-    [SYS_handle_info] = sys_handle_info,
-    [SYS_create] = sys_create,
-    [SYS_control] = sys_control,
-    [SYS_vm_map] = sys_vm_map,
-    [SYS_vm_unmap] = sys_vm_unmap,
-    [SYS_vm_protect] = sys_vm_protect,
-    [SYS_memory_rw] = sys_memory_rw,
-    [SYS_exit] = sys_exit,
-    [SYS_clock] = sys_clock,
+    [SYS_handle_dup] = sys_handle_dup,   [SYS_handle_close] = sys_handle_close,
+    [SYS_handle_mint] = sys_handle_mint, [SYS_handle_revoke] = sys_handle_revoke,
+    [SYS_handle_info] = sys_handle_info, [SYS_create] = sys_create,
+    [SYS_control] = sys_control,         [SYS_vm_map] = sys_vm_map,
+    [SYS_vm_unmap] = sys_vm_unmap,       [SYS_vm_protect] = sys_vm_protect,
+    [SYS_memory_rw] = sys_memory_rw,     [SYS_exit] = sys_exit,
 };
 
 /* Who asks for pages in advance wants to hear that there are none. */

@@ -2,6 +2,8 @@
 #include <abi/guest.h>
 #include <abi/hardware_clock.h>
 #include <kernel/capture.h>
+#include <kernel/lock.h>
+#include <kernel/memory.h>
 #include <kernel/process.h>
 #include <kernel/realtime.h>
 #include <kernel/sched.h>
@@ -25,13 +27,19 @@ err_t sys_yield(struct trap_frame *f)
     return E_OK;
 }
 
-static err_t copy_course(uint64_t to)
+/* Inlined, it would give every system call a canary. */
+__attribute__((noinline)) static err_t copy_course(uint64_t to)
 {
     struct clock_course course;
     time_course(&course);
     if (thread_current()->process->object.budget->mark.task) /* a copy would be wrong on the next node */
         course.span_ticks = 0;
-    return copy_to_user(to, &course, sizeof course);
+    err_t err = copy_to_user(to, &course, sizeof course);
+    while (err == E_BAD_POINTER && (kernel_is_shared() || pager_await())) {
+        kernel_upgrade(); /* to bring the page in */
+        err = copy_to_user(to, &course, sizeof course);
+    }
+    return err;
 }
 
 err_t sys_clock(struct trap_frame *f)

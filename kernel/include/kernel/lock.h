@@ -8,7 +8,8 @@
  *        Memory's count of copies.
  *    A sharer that needs more calls kernel_upgrade(). What sharers have put off is done before the next holder starts,
  *    so a holder always finds exact counts and no thread between two CPUs.
- * 2. One leaf lock: that of a futex bucket or of a CPU's mail. Never two, and none across a switch or an upgrade.
+ * 2. One leaf lock: that of a futex bucket, of a CPU's mail or of the CMOS ports. Never two, and none across a switch
+ *    or an upgrade.
  *
  * The kernel lock stays with the CPU at a switch of threads, so a thread can resume as a holder or as a sharer. */
 #pragma once

@@ -27,7 +27,7 @@ err_t sys_vm_protect(struct trap_frame *f);
 err_t sys_memory_rw(struct trap_frame *f);
 err_t sys_read_standing(struct trap_frame *f); /* as a sharer */
 err_t sys_exit(struct trap_frame *f);
-err_t sys_clock(struct trap_frame *f);
+err_t sys_clock(struct trap_frame *f); /* as a sharer */
 
 /* These begin as sharers of the lock. */
 err_t sys_yield(struct trap_frame *f);

@@ -6,6 +6,7 @@
 struct features {
     bool nx, smep, smap, umip, xsave, x2apic, tsc_deadline, rdrand, rdseed, hypervisor, invariant_tsc;
     bool pcid, invpcid, invlpg_misses_globals;
+    bool is_pausable; /* the setting `pausable`, from rtc_init() on */
 };
 extern struct features features;
 

@@ -29,6 +29,22 @@ void syscall_use_isolation(void)
     msr_write(MSR_LSTAR, (uint64_t)syscall_entry_isolated);
 }
 
+static bool is_shared_call(const struct trap_frame *frame)
+{
+    if (frame->rax == SYS_memory_rw)
+        return frame->r8 == IPC_READ_STANDING;
+    return frame->rax == SYS_futex || frame->rax == SYS_yield || frame->rax == SYS_clock;
+}
+
+static err_t shared_call(struct trap_frame *frame)
+{
+    if (frame->rax == SYS_memory_rw)
+        return sys_read_standing(frame);
+    if (frame->rax == SYS_clock)
+        return sys_clock(frame);
+    return frame->rax == SYS_futex ? sys_futex(frame) : sys_yield(frame);
+}
+
 void syscall_enter(struct trap_frame *frame)
 {
     struct cpu *cpu = cpu_this();
@@ -36,13 +52,9 @@ void syscall_enter(struct trap_frame *frame)
         guest_call(cpu->current, frame);
     if (frame->rax == SYS_enter)
         guest_enter(cpu->current, frame);
-    const bool reads_grant = frame->rax == SYS_memory_rw && frame->r8 == IPC_READ_STANDING;
-    if (frame->rax >= SYS_memory_rw && (frame->rax == SYS_futex || frame->rax == SYS_yield || reads_grant)) {
+    if (frame->rax >= SYS_memory_rw && is_shared_call(frame)) {
         kernel_share();
-        if (reads_grant)
-            frame->rax = sys_read_standing(frame);
-        else
-            frame->rax = frame->rax == SYS_futex ? sys_futex(frame) : sys_yield(frame);
+        frame->rax = shared_call(frame);
         return;
     }
     lock_take(cpu);

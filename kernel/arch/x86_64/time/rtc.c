@@ -2,10 +2,13 @@
 #include "rtc.h"
 
 #include <kernel/arch.h>
+#include <kernel/bundle.h>
 #include <kernel/debug.h>
+#include <kernel/lock.h>
 #include <kernel/realtime.h>
 
 #include "../cpu.h"
+#include "../cpu/features.h"
 
 enum { SECONDS = 0, MINUTES = 2, HOURS = 4, DAY = 7, MONTH = 8, YEAR = 9, STATUS_A = 10, STATUS_B, STATUS_C };
 #define UPDATING  0x80
@@ -82,6 +85,8 @@ static uint64_t read_seconds(void)
 
 void rtc_init(void)
 {
+    const char *pausable = config_get("pausable");
+    features.is_pausable = pausable ? pausable[0] == 'y' : features.hypervisor;
     if ((last_seconds = read_seconds()))
         (void)realtime_adjust((int64_t)(last_seconds * 1000000000 - time_now_ns()), 0);
     else
@@ -90,9 +95,15 @@ void rtc_init(void)
 
 uint64_t arch_rtc_count(void)
 {
+    static struct leaf_lock ports;
+    if (!features.is_pausable)
+        return time_now_ns() / 1000000000 + 1;
+    leaf_lock(&ports);
     if (last_seconds && cmos(STATUS_C) & UPDATED)
         last_seconds = read_seconds();
-    return last_seconds ? settings << 33 | last_seconds : 0;
+    const uint64_t count = last_seconds ? settings << 33 | last_seconds : 0;
+    leaf_unlock(&ports);
+    return count;
 }
 
 static void cmos_set(uint8_t reg, uint8_t value)
