@@ -22,14 +22,25 @@ called_rarely void copy_bytes(const struct thread *from, struct thread *to, uint
     __builtin_memcpy(to->ipc_bytes, from->ipc_bytes, bytes);
 }
 
+always_inline void claim_process(struct process *p, const struct cpu *cpu)
+{
+    if (likely(p->object.cpu == cpu->section_id))
+        return;
+    p->object.cpu = cpu->section_id;
+    arch_aspace_claim(&p->aspace, cpu->index);
+}
+
 /* The next message between the two can pass without the lock: see ipc_unlocked.c. */
 always_inline void claim_for_this_cpu(const struct thread *a, const struct thread *b, struct endpoint *e)
 {
     struct cpu *cpu = cpu_this();
     if (unlikely(cpu->section_id == SECTIONS_CLOSED))
         arch_unlocked_open(cpu);
-    if (likely(cpu->section_id != SECTIONS_CLOSED))
-        a->process->object.cpu = b->process->object.cpu = e->object.cpu = cpu->section_id;
+    if (unlikely(cpu->section_id == SECTIONS_CLOSED))
+        return;
+    claim_process(a->process, cpu);
+    claim_process(b->process, cpu);
+    e->object.cpu = cpu->section_id;
 }
 
 /* The receiver that can have this call at once; NULL: the general way. */

@@ -170,18 +170,17 @@ static void count_cached(struct memory *m, uint64_t *slot)
     pages_of_age[0]++;
 }
 
-err_t cache_supply(struct memory *m, uint64_t index, uint64_t from, uint64_t bytes, bool pins)
+/* Takes over `phys`. */
+static err_t supply_frame(struct memory *m, uint64_t index, uint64_t phys, bool pins)
 {
-    ASSERT(m->pager && index < m->pages);
+    const bool is_gone = m->object.dead || index >= m->pages;
     move_hands();
-    const uint64_t phys = bytes < PAGE_BYTES ? page_alloc() : page_alloc_dirty();
-    if (phys == PAGE_NONE)
-        return E_NO_MEMORY;
-    err_t err = copy_from_user(phys_to_virt(phys), from, smaller(bytes, PAGE_BYTES));
-    uint64_t *slot = err == E_OK ? frame_slot(m, index) : NULL;
+    uint64_t *slot = is_gone ? NULL : frame_slot(m, index);
     if (!slot || slot_is_pinned(*slot)) {
         page_free(phys);
-        return !slot && err == E_OK ? E_NO_MEMORY : err;
+        if (is_gone)
+            return E_GONE;
+        return slot ? E_OK : E_NO_MEMORY;
     }
     if (*slot)
         memory_hide(m, index, 1);
@@ -192,6 +191,22 @@ err_t cache_supply(struct memory *m, uint64_t index, uint64_t from, uint64_t byt
     m->resident++;
     count_cached(m, slot);
     return E_OK;
+}
+
+err_t cache_supply(struct memory *m, uint64_t index, uint64_t from, uint64_t bytes, bool pins)
+{
+    struct new_frames frames;
+    err_t err = E_OK;
+    for (uint64_t done = 0; err == E_OK && done < bytes; done += frames.count * PAGE_BYTES) {
+        err = frames_fill(&frames, from + done, bytes - done);
+        for (uint64_t i = 0; i < frames.count; i++) {
+            if (err == E_OK)
+                err = supply_frame(m, index++, frames.at[i], pins);
+            else
+                page_free(frames.at[i]);
+        }
+    }
+    return err;
 }
 
 /* No page-table entry allows stores to a clean page, so its mappings can stay. */

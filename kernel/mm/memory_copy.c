@@ -3,13 +3,15 @@
  * - The process's side is reached through its page tables. Interrupts stay off, so a flush waits for the copy. A fault
  *   ends the run, and its rest is copied under the lock.
  * - The Memory counts the copies under way. Whoever frees or shares a frame, seals the Memory or ends a call that has
- *   lent it calls memory_await_copies() first. A copy ends without the lock, so that wait is short. */
+ *   lent it calls memory_await_copies() first. A copy ends without the lock, so that wait is short.
+ *
+ * New pages of a file or a cache are filled without the lock too, and enter their slots afterwards. Nobody can wait for
+ * that. So a write drops its pages if memory_await_copies() was called meanwhile. */
 #include <kernel/lock.h>
 #include <kernel/mm.h>
 
 #include "vm_local.h"
 
-#define STEP_PAGES      64u
 #define RUN_LEAST_PAGES 3u /* fewer do not pay for taking the lock again */
 
 /* Reading a hole of a file allocates nothing. */
@@ -66,29 +68,91 @@ static void copy_run(struct memory *m, struct memory_copy *copy, const uint64_t 
     __atomic_fetch_sub(&m->copies, 1, __ATOMIC_RELEASE);
 }
 
-/* Writes whole pages into holes of a file, below page `limit`. They come from one batch, and are charged together. The
- * copy takes the place of clearing them, so it runs under the lock, and a frame enters its slot only when it is full.
- * Returns how many it has written. */
-__attribute__((noinline)) static uint64_t write_holes(struct memory *m, struct memory_copy *copy, uint64_t limit)
+void frames_keep(struct new_frames *frames, uint64_t count)
 {
-    const uint64_t at = copy->offset + copy->done, first = at / PAGE_BYTES;
-    const bool applies = (m->flags & MEMORY_FILE) && !m->pager && !m->object.dead && at % PAGE_BYTES == 0;
-    uint64_t end, count = 0, *slots = applies && first < smaller(limit, m->pages) ? find_slot(m, first, &end) : NULL;
+    while (frames->count > count)
+        page_free(frames->at[--frames->count]);
+}
+
+static void frames_allocate(struct new_frames *frames, uint64_t most)
+{
     struct free_batch batch;
-    if (!slots || *slots || !page_alloc_batch(&batch))
-        return 0;
-    const uint64_t most = smaller(smaller(limit, end) - first, (uint64_t)__builtin_popcountll(batch.bits));
-    const uint64_t paid = object_charge(&m->object, most * PAGE_BYTES) == E_OK ? most : 0;
-    for (; count < paid; count++, m->resident++, copy->done += PAGE_BYTES, batch.bits &= batch.bits - 1) {
-        const uint64_t phys = (batch.word * 64 + (uint64_t)__builtin_ctzll(batch.bits)) * PAGE_BYTES;
-        /* A fault of the copy may fill the slot, if the source is a mapping of this file. */
-        if (copy_from_user(phys_to_virt(phys), copy->user + copy->done, PAGE_BYTES) != E_OK || slots[count])
-            break;
-        slots[count] = phys + SLOT_RESIDENT;
+    frames->count = 0;
+    if (most >= RUN_LEAST_PAGES && page_alloc_batch(&batch)) {
+        for (; frames->count < most && batch.bits; batch.bits &= batch.bits - 1)
+            frames->at[frames->count++] = (batch.word * 64 + (uint64_t)__builtin_ctzll(batch.bits)) * PAGE_BYTES;
+        page_free_batch(&batch);
     }
-    object_uncharge(&m->object, (paid - count) * PAGE_BYTES);
-    page_free_batch(&batch);
+    while (frames->count < most && (frames->at[frames->count] = page_alloc_dirty()) != PAGE_NONE)
+        frames->count++;
+}
+
+/* Fills frames from number `filled` on, until a fault. Returns how many are full. */
+static uint64_t fill(const struct new_frames *frames, uint64_t filled, uint64_t end, uint64_t from, uint64_t bytes)
+{
+    for (; filled < end; filled++) {
+        uint8_t *page = phys_to_virt(frames->at[filled]);
+        const uint64_t n = smaller(bytes - filled * PAGE_BYTES, PAGE_BYTES);
+        if (copy_from_user(page, from + filled * PAGE_BYTES, n) != E_OK)
+            break;
+        if (n < PAGE_BYTES)
+            __builtin_memset(page + n, 0, PAGE_BYTES - n);
+    }
+    return filled;
+}
+
+/* Only a holder of the lock can bring in a page of the source, so it copies the few after a fault. */
+err_t frames_fill(struct new_frames *frames, uint64_t from, uint64_t bytes)
+{
+    uint64_t filled = 0;
+    frames_allocate(frames, smaller((bytes + PAGE_BYTES - 1) / PAGE_BYTES, STEP_PAGES));
+    if (!frames->count)
+        return E_NO_MEMORY;
+    if (frames->count >= RUN_LEAST_PAGES) {
+        kernel_unlock();
+        filled = fill(frames, 0, frames->count, from, bytes);
+        kernel_lock();
+    }
+    frames_keep(frames, fill(frames, filled, smaller(frames->count, filled + RUN_LEAST_PAGES), from, bytes));
+    return frames->count ? E_OK : E_BAD_POINTER;
+}
+
+/* How many of the pages from `first` on are holes. It ends with the leaf. */
+static uint64_t count_holes(const struct memory *m, uint64_t first, uint64_t limit)
+{
+    uint64_t end, count = 0;
+    if (m->object.dead || first >= smaller(limit, m->pages))
+        return 0;
+    const uint64_t *slots = find_slot(m, first, &end);
+    limit = smaller(smaller(limit, end), (first | (MEMORY_LEAF_PAGES - 1)) + 1);
+    while (first + count < limit && !(slots && slots[count]))
+        count++;
     return count;
+}
+
+/* Writes whole pages into holes of a file, below page `limit`. The copy takes the place of clearing them, and they are
+ * charged together. False: it has done nothing, and has kept the lock. */
+__attribute__((noinline)) static bool write_holes(struct memory *m, struct memory_copy *copy, uint64_t limit)
+{
+    const uint64_t at = copy->offset + copy->done, first = at / PAGE_BYTES, awaits = m->awaits;
+    const bool applies = (m->flags & MEMORY_FILE) && !m->pager && at % PAGE_BYTES == 0;
+    const uint64_t holes = applies ? count_holes(m, first, limit) : 0;
+    struct new_frames frames;
+    if (!holes)
+        return false;
+    (void)frames_fill(&frames, copy->user + copy->done, holes * PAGE_BYTES);
+    frames_keep(&frames, m->awaits == awaits ? count_holes(m, first, first + frames.count) : 0);
+    uint64_t *slots = frames.count ? frame_slot(m, first) : NULL;
+    if (!slots || object_charge(&m->object, frames.count * PAGE_BYTES) != E_OK) {
+        frames_keep(&frames, 0);
+        copy->has_faulted = true; /* the next step finds the cause, page by page */
+        return true;
+    }
+    for (uint64_t i = 0; i < frames.count; i++)
+        slots[i] = frames.at[i] + SLOT_RESIDENT;
+    m->resident += frames.count;
+    copy->done += frames.count * PAGE_BYTES;
+    return true;
 }
 
 /* A sharer's copy has faulted. This takes the faults of its stores as user code would, and mostly as a sharer.
@@ -123,10 +187,8 @@ err_t memory_copy_step(struct memory *m, struct memory_copy *copy)
             fault_ahead(&process_current()->aspace, copy->user, smaller(copy->bytes, pages * PAGE_BYTES));
         return E_OK;
     }
-    const uint64_t done = copy->done, limit = smaller(first + pages, (copy->offset + copy->bytes) / PAGE_BYTES);
-    while (!copy->to_user && write_holes(m, copy, limit))
-        continue;
-    if (copy->done > done)
+    const uint64_t limit = smaller(first + pages, (copy->offset + copy->bytes) / PAGE_BYTES);
+    if (!copy->to_user && !copy->has_faulted && write_holes(m, copy, limit))
         return E_OK;
     const uint64_t run =
         pages < RUN_LEAST_PAGES || copy->has_faulted ? 0 : find_run(m, first, frames, pages, copy->to_user);

@@ -77,3 +77,12 @@ void percpu_pages_note_fault(struct process *p, bool took_page); /* that page */
 /* ---- loan.c ---- */
 void loan_end(struct process *borrower);
 bool loans_settle_piece(struct process *lender); /* false: it has no borrower */
+
+/* memory_copy.c. New frames with the start of some bytes of the current process. Zeros fill the last. */
+#define STEP_PAGES 64u
+struct new_frames {
+    uint64_t count, at[STEP_PAGES];
+};
+/* Gives at least one, unless it fails. Others may have had the lock afterwards. */
+err_t frames_fill(struct new_frames *frames, uint64_t from, uint64_t bytes);
+void frames_keep(struct new_frames *frames, uint64_t count); /* and frees the rest */

@@ -67,10 +67,9 @@ err_t control_MEMORY_SUPPLY(struct control *c)
 {
     struct memory *m = memory_of(c);
     const uint64_t size = m->pager ? m->pages * PAGE_BYTES : 0;
-    err_t err = c->a % PAGE_BYTES || c->a > size || c->c > size - c->a || c->c > SUPPLY_BYTES_MAX ? E_RANGE : E_OK;
-    for (uint64_t at = 0; err == E_OK && at < c->c; at += PAGE_BYTES)
-        err = cache_supply(m, (c->a + at) / PAGE_BYTES, c->b + at, c->c - at, c->d);
-    return err;
+    if (c->a % PAGE_BYTES || c->a > size || c->c > size - c->a || c->c > SUPPLY_BYTES_MAX)
+        return E_RANGE;
+    return cache_supply(m, c->a / PAGE_BYTES, c->b, c->c, c->d);
 }
 
 err_t control_MEMORY_UNPIN(struct control *c)

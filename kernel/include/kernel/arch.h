@@ -177,7 +177,23 @@ struct arch_aspace {
     uint32_t table_pages;    /* pages that the tables use, which the caller charges */
     bool lost_table;         /* since the last flush */
     uint64_t spare_tables;   /* a list of one for each huge page, so that splitting cannot fail */
+    /* A bit for each CPU that may have it loaded. Messages without the lock set none, so the claimant's bit stays. */
+    uint64_t cpus[CPUS_MAX / 64];
+    uint32_t claimant;
 };
+
+static inline void arch_aspace_mark(struct arch_aspace *as, uint32_t cpu)
+{
+    if (!(__atomic_load_n(&as->cpus[cpu / 64], __ATOMIC_RELAXED) >> cpu % 64 & 1))
+        __atomic_fetch_or(&as->cpus[cpu / 64], 1ull << cpu % 64, __ATOMIC_RELAXED);
+}
+
+/* From now on that CPU may load it without the kernel lock. */
+static inline void arch_aspace_claim(struct arch_aspace *as, uint32_t cpu)
+{
+    as->claimant = cpu;
+    arch_aspace_mark(as, cpu);
+}
 
 enum { PAGE_READ = 1, PAGE_WRITE = 2, PAGE_EXEC = 4, PAGE_DEVICE = 8 /* uncached */, PAGE_COMBINE = 16 };
 /* Marks that the processor ignores. An entry with one keeps its page also without PAGE_READ. */

@@ -27,7 +27,7 @@ struct memory {
     struct list regions;  /* struct region.memory_node */
     struct list grantees; /* struct thread.grant_node */
     uint32_t writable_regions;
-    uint32_t copies;           /* see memory_copy.c */
+    uint32_t copies, awaits;   /* see memory_copy.c */
     struct device *dma_device; /* was told a bus address of it */
     uint32_t dma_epoch;
     uint64_t pager;  /* of a cache: the serial of its first Budget; otherwise 0 */
@@ -77,11 +77,12 @@ struct memory_copy {
     bool to_user;
     bool has_faulted; /* in the last step */
 };
-/* Does a bounded part of it. Others may have had the lock afterwards, but `m` is not used after them. A sharer of
- * the lock stops at the first page that is missing on either side. */
+/* Does a bounded part of it. Others may have had the lock afterwards, but a read does not use `m` after them.
+ * A sharer of the lock stops at the first page that is missing on either side. */
 err_t memory_copy_step(struct memory *m, struct memory_copy *copy);
-static inline void memory_await_copies(const struct memory *m)
+static inline void memory_await_copies(struct memory *m)
 {
+    m->awaits++;
     while (__atomic_load_n(&m->copies, __ATOMIC_ACQUIRE))
         arch_relax();
 }
@@ -114,7 +115,8 @@ static inline void memory_deferred_free(void)
 
 /* ---- caches and pagers, as in abi/pager_ops.def ---- */
 extern struct list caches; /* struct memory.cache_node */
-err_t cache_supply(struct memory *m, uint64_t index, uint64_t from, uint64_t bytes, bool pins); /* one page */
+/* Others may have had the lock afterwards. */
+err_t cache_supply(struct memory *m, uint64_t index, uint64_t from, uint64_t bytes, bool pins);
 err_t cache_unpin(struct memory *m, uint64_t index);
 uint64_t cache_evict_leaf(struct memory *m, uint64_t index, uint64_t end, uint32_t least_age); /* how far it got */
 bool cache_misses(const struct memory *m, uint64_t index, bool stores); /* the access needs the pager */

@@ -73,6 +73,7 @@ static void create(struct space *s)
     *s = (struct space){.as = {.root_phys = root, .user_root_phys = root + PAGE_BYTES}, .table = ++last_number};
     change_entries(s, 0, PAGES);
     tlb_outdate(&s->as);
+    arch_aspace_claim(&s->as, below(MODEL_CPUS));
 }
 
 static void boot(uint32_t kind)
@@ -109,6 +110,10 @@ static void run(struct space *s)
 {
     struct machine_cpu *m = machine_this();
     m->running = &user_thread;
+    if (!below(4))
+        arch_aspace_claim(&s->as, m->cpu.index);
+    else if (s->as.claimant != m->cpu.index) /* a claimant passes messages without marking itself */
+        arch_aspace_mark(&s->as, m->cpu.index);
     if (m->cpu.aspace != &s->as)
         tlb_load(m, &s->as);
     CHECK_EQUAL(model_root(), s->as.root_phys);

@@ -15,6 +15,8 @@ MUTANTS = {
     "a waiting CPU never flushes": ("flush", "m->flush_owed = true;", ""),
     "a waiting CPU keeps a freed table": ("flush", "request.at_once || ", ""),
     "a kernel thread keeps its tables": ("flush", "unload_here(cpu->aspace);", ";"),
+    "the claimant loses its mark": ("flush", "m->cpu.index != as->claimant", "true"),
+    "a CPU that is asked loses its mark": ("flush", "else if (m->cpu.index", "if (m->cpu.index"),
     "stamps repeat": ("pcid", "++last_stamp", "as->stamp + 1"),
     "a reused slot is not emptied": ("pcid", "m->kernel_cr3 & ~CR3_KEEP", "m->kernel_cr3"),
     "a reused slot keeps its stamp": ("pcid", "m->slot_stamps[oldest] = as->stamp;", ""),

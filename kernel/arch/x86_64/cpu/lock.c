@@ -1,6 +1,9 @@
-/* The kernel lock. Whoever comes when it is free takes it: handing it on in turn would wait for one certain CPU, and an
- * emulated CPU may just then have lost its own host processor for milliseconds. So that none starves all the same, a
- * CPU that has waited long says so, and for a moment the others let it go first.
+/* The kernel lock. Its waiters form a queue, and each spins on a flag in its own cache line. Only the first one watches
+ * the lock. That one says so in the lock's word, which sends newcomers to the end of the queue.
+ *
+ * A pausable machine has no queue, and whoever comes when the lock is free takes it: handing it on in turn would wait
+ * for one certain CPU, and an emulated CPU may just then have lost its own host processor for milliseconds. So that
+ * none starves all the same, a CPU that has waited long says so, and for a moment the others let it go first.
  *
  * Who waits answers requests to flush translations, since the holder may be waiting for exactly that.
  *
@@ -14,6 +17,7 @@
 
 #include "../cpu.h"
 #include "../memory/flush.h"
+#include "features.h"
 
 #define LONG_WAIT_TICKS 5000000u /* a few milliseconds at any speed of the TSC */
 #define COURTESY_TICKS  200000u  /* how long others hold back: it may be unable to come */
@@ -31,6 +35,35 @@ static struct {
 } open_cpus[CPUS_MAX];
 static uint32_t open_count, takes;
 
+static struct waiter {
+    _Alignas(64) struct waiter *next;
+    bool is_first;
+} waiters[CPUS_MAX], *last_waiter;
+
+static void await_turn(struct waiter *w)
+{
+    *w = (struct waiter){0};
+    struct waiter *before = __atomic_exchange_n(&last_waiter, w, __ATOMIC_ACQ_REL);
+    if (!before)
+        return;
+    __atomic_store_n(&before->next, w, __ATOMIC_RELEASE);
+    while (!__atomic_load_n(&w->is_first, __ATOMIC_ACQUIRE)) {
+        flush_answer();
+        arch_relax();
+    }
+}
+
+/* A successor that is the last waiter already is about to link itself. */
+static void end_turn(struct waiter *w)
+{
+    struct waiter *last = w;
+    if (__atomic_compare_exchange_n(&last_waiter, &last, NULL, false, __ATOMIC_ACQ_REL, __ATOMIC_RELAXED))
+        return;
+    while (!__atomic_load_n(&w->next, __ATOMIC_ACQUIRE))
+        arch_relax();
+    __atomic_store_n(&w->next->is_first, true, __ATOMIC_RELEASE);
+}
+
 static bool try_take(void)
 {
     return !__atomic_load_n(&the_kernel_lock.held, __ATOMIC_RELAXED) &&
@@ -47,12 +80,15 @@ void lock_wait(struct cpu *cpu)
 {
     uint32_t me = cpu->index + 1;
     uint64_t start = rdtsc();
+    const bool queues = !features.is_pausable;
     flush_wait_begin();
+    if (queues)
+        await_turn(&waiters[cpu->index]);
     for (;;) {
         uint64_t waited = rdtsc() - start;
         if (!should_hold_back(me, waited) && try_take())
             break;
-        if (waited > LONG_WAIT_TICKS && !peek(the_kernel_lock.urgent))
+        if ((queues || waited > LONG_WAIT_TICKS) && !peek(the_kernel_lock.urgent))
             __atomic_store_n(&the_kernel_lock.urgent, me, __ATOMIC_RELAXED); /* two at once: the later one counts */
         flush_answer();
         arch_relax();
@@ -60,6 +96,8 @@ void lock_wait(struct cpu *cpu)
     flush_wait_end();
     if (peek(the_kernel_lock.urgent) == me)
         __atomic_store_n(&the_kernel_lock.urgent, 0, __ATOMIC_RELAXED);
+    if (queues)
+        end_turn(&waiters[cpu->index]);
 }
 
 static void close_quiet_cpus(void)

@@ -11,7 +11,7 @@ union lock {
     uint64_t word; /* 0: free, and nobody is in a hurry */
     struct {
         uint32_t held;
-        uint32_t urgent; /* index + 1 of a CPU that has waited long; 0: none */
+        uint32_t urgent; /* index + 1 of a CPU that has waited long, or is first in the queue; 0: none */
     };
 };
 extern union lock the_kernel_lock;

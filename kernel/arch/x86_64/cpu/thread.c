@@ -120,6 +120,8 @@ always_inline void switch_but_stack(struct machine_cpu *m, struct arch_thread *f
 {
     assert(m->cpu.lock_depth != LOCK_NONE && !m->cpu.has_leaf_lock);
     m->cpu.counters[COUNTER_CONTEXT_SWITCHES]++;
+    if (as)
+        arch_aspace_mark(as, m->cpu.index);
     change_running(m, to, as);
     if (to->frame)
         load_user_thread(m, from, to);

@@ -40,6 +40,7 @@ static err_t add_user_root(struct arch_aspace *as)
 err_t arch_aspace_init(struct arch_aspace *as, uint64_t domain)
 {
     *as = (struct arch_aspace){.domain = domain};
+    arch_aspace_claim(as, 0); /* as for every new object */
     tlb_outdate(as);
     as->root_phys = page_alloc_dirty();
     if (as->root_phys == PAGE_NONE)

@@ -80,19 +80,40 @@ static bool defer(struct machine_cpu *m)
     return true;
 }
 
-/* Asks the other CPUs that have `as` loaded, or all if it is NULL. No CPU switches while the kernel lock is held. */
-static void ask(const struct arch_aspace *as)
+/* Returns whether it has to answer. */
+static bool ask_cpu(struct machine_cpu *m)
+{
+    if (m == machine_this() || !m->online || defer(m))
+        return false;
+    __atomic_fetch_add(&request.pending, 1, __ATOMIC_SEQ_CST);
+    __atomic_store_n(&m->flush_asked, true, __ATOMIC_SEQ_CST);
+    apic_send(m->apic_id, VECTOR_FLUSH);
+    return true;
+}
+
+/* Visits only the marked CPUs, and forgets those that have moved on. */
+static bool ask_users(struct arch_aspace *as)
 {
     bool asked = false;
-    assert(kernel_lock_held());
-    for (struct machine_cpu *m = machine_cpus; m < machine_cpus + machine_cpu_count; m++) {
-        if (m == machine_this() || !m->online || (as && m->cpu.aspace != as) || defer(m))
-            continue;
-        __atomic_fetch_add(&request.pending, 1, __ATOMIC_SEQ_CST);
-        __atomic_store_n(&m->flush_asked, true, __ATOMIC_SEQ_CST);
-        apic_send(m->apic_id, VECTOR_FLUSH);
-        asked = true;
+    for (uint32_t i = 0; i * 64 < machine_cpu_count; i++) {
+        for (uint64_t bits = as->cpus[i]; bits; bits &= bits - 1) {
+            struct machine_cpu *m = &machine_cpus[i * 64 + (uint32_t)__builtin_ctzll(bits)];
+            if (m->cpu.aspace == as)
+                asked |= ask_cpu(m);
+            else if (m->cpu.index != as->claimant)
+                as->cpus[i] &= ~(bits & -bits);
+        }
     }
+    return asked;
+}
+
+/* Asks the other CPUs that have `as` loaded, or all if it is NULL. No CPU switches while the kernel lock is held. */
+static void ask(struct arch_aspace *as)
+{
+    assert(kernel_lock_held());
+    bool asked = as && ask_users(as);
+    for (uint32_t i = 0; !as && i < machine_cpu_count; i++)
+        asked |= ask_cpu(&machine_cpus[i]);
     if (!asked)
         return;
     cpu_this()->counters[COUNTER_TLB_SHOOTDOWNS]++;
