@@ -54,17 +54,22 @@ static uint64_t piece_bytes(const struct memory_copy *copy)
     return smaller(copy->bytes - copy->done, PAGE_BYTES - (copy->offset + copy->done) % PAGE_BYTES);
 }
 
-/* Returns without the kernel lock. */
-static void copy_run(struct memory *m, struct memory_copy *copy, const uint64_t *frames, uint64_t count)
+static void copy_frames(struct memory_copy *copy, const uint64_t *frames, uint64_t count)
 {
-    __atomic_fetch_add(&m->copies, 1, __ATOMIC_RELAXED);
-    kernel_unlock();
     for (uint64_t i = 0; i < count && !copy->has_faulted; i++) {
         void *at = phys_to_virt(frames[i] + (copy->offset + copy->done) % PAGE_BYTES);
         const uint64_t user = copy->user + copy->done, n = piece_bytes(copy);
         copy->has_faulted = (copy->to_user ? copy_to_user(user, at, n) : copy_from_user(at, user, n)) != E_OK;
         copy->done += copy->has_faulted ? 0 : n;
     }
+}
+
+/* Returns without the kernel lock. */
+static void copy_run(struct memory *m, struct memory_copy *copy, const uint64_t *frames, uint64_t count)
+{
+    __atomic_fetch_add(&m->copies, 1, __ATOMIC_RELAXED);
+    kernel_unlock();
+    copy_frames(copy, frames, count);
     __atomic_fetch_sub(&m->copies, 1, __ATOMIC_RELEASE);
 }
 
@@ -83,8 +88,11 @@ static void frames_allocate(struct new_frames *frames, uint64_t most)
             frames->at[frames->count++] = (batch.word * 64 + (uint64_t)__builtin_ctzll(batch.bits)) * PAGE_BYTES;
         page_free_batch(&batch);
     }
-    while (frames->count < most && (frames->at[frames->count] = page_alloc_dirty()) != PAGE_NONE)
-        frames->count++;
+    for (; frames->count < most; frames->count++) {
+        frames->at[frames->count] = page_alloc_dirty();
+        if (frames->at[frames->count] == PAGE_NONE)
+            break;
+    }
 }
 
 /* Fills frames from number `filled` on, until a fault. Returns how many are full. */
@@ -181,8 +189,13 @@ err_t memory_copy_step(struct memory *m, struct memory_copy *copy)
     const uint64_t pages = smaller(STEP_PAGES, (copy->offset + copy->bytes + PAGE_BYTES - 1) / PAGE_BYTES - first);
     uint64_t frames[STEP_PAGES];
     if (kernel_is_shared()) {
-        copy_run(m, copy, frames, memory_own_frames(m, first, frames, pages));
-        kernel_share();
+        const uint64_t found = memory_own_frames(m, first, frames, pages);
+        if (copy->bytes <= PAGE_BYTES) { /* its readers then write to no common cache line */
+            copy_frames(copy, frames, found);
+        } else {
+            copy_run(m, copy, frames, found);
+            kernel_share();
+        }
         if (copy->has_faulted)
             fault_ahead(&process_current()->aspace, copy->user, smaller(copy->bytes, pages * PAGE_BYTES));
         return E_OK;

@@ -45,6 +45,19 @@ err_t control_REPLY_GRANT(struct control *c)
     return E_OK;
 }
 
+err_t control_REPLY_GRANT_TIMED(struct control *c)
+{
+    const struct call *call = reply_call(c->object);
+    struct memory *m;
+    if (!call || !call->thread)
+        return call ? E_NODE_BOUND : E_GONE;
+    const err_t err = handle_object(c->self, c->a, OBJECT_MEMORY, RIGHT_READ | RIGHT_TRANSFER | RIGHT_MANAGE, &m);
+    if (err != E_OK || !m->pager)
+        return err != E_OK ? err : E_NOT_SUPPORTED;
+    c->value = grant_begin_timed(call->thread, m, (struct grant_deadline){c->b, c->c});
+    return E_OK;
+}
+
 err_t control_NOTIFICATION_TIMER(struct control *c)
 {
     return notification_timer(container_of(c->object, struct notification, object),

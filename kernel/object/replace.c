@@ -35,6 +35,7 @@ static err_t take_over(struct thread *self, struct process *image, const struct 
         return E_INVALID;
     TRY(handle_table_retain(p, request->keep, request->keep_count));
     futex_release_held();
+    grants_end(self);
     if (!vm_fits(p, image))
         return E_EXISTS;
     TRY(vm_clear(p));

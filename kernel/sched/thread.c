@@ -107,7 +107,7 @@ void thread_release(struct thread *t)
     t->process = NULL;
     t->ipc = NULL;
     t->ipc_bytes = NULL;
-    grant_end(t);
+    grants_end(t);
     vm_unmap_pinned(p, t->ipc_address);
     arch_thread_free(&t->arch);
     object_uncharge(&t->object, THREAD_EXTRA_BYTES);

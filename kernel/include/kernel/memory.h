@@ -1,6 +1,7 @@
 /* Memory objects and the regions of address spaces that show them. Kernel lock held. */
 #pragma once
 
+#include <abi/timed_grants.h>
 #include <kernel/arch.h>
 #include <kernel/object.h>
 
@@ -25,7 +26,9 @@ struct memory {
     uint16_t root_slots, height;
     uint64_t dirty;       /* pages with SLOT_DIRTY */
     struct list regions;  /* struct region.memory_node */
-    struct list grantees; /* struct thread.grant_node */
+    struct list grantees; /* struct grant.node */
+    uint64_t ticket;      /* of its timed grants; 0: it has none */
+    struct grant_deadline grant_deadline;
     uint32_t writable_regions;
     uint32_t copies, awaits;   /* see memory_copy.c */
     struct device *dma_device; /* was told a bus address of it */
@@ -87,7 +90,8 @@ static inline void memory_await_copies(struct memory *m)
         arch_relax();
 }
 void grant_begin(struct thread *t, struct memory *m, bool stands);
-void grant_end(struct thread *t);
+uint64_t grant_begin_timed(struct thread *t, struct memory *m, struct grant_deadline deadline); /* the ticket */
+void grants_end(struct thread *t);
 void grants_recall(struct memory *m);
 err_t grant_copy(struct memory_copy *copy); /* uses up the current thread's; breathes */
 /* Lists frames from page `index` on that are resident and have no other owner, and returns how many. */

@@ -5,6 +5,7 @@
  */
 #pragma once
 
+#include <abi/timed_grants.h>
 #include <abi/topology.h>
 #include <abi/usage.h>
 #include <base/list.h>
@@ -27,6 +28,13 @@ enum { THREAD_DYING = 1, THREAD_INTERRUPTED = 2, THREAD_FROZEN = 4, THREAD_SIGNA
 
 /* The result of a wait goes to rax if the thread rests (see sched_rest()), and to wait_result otherwise. */
 enum thread_rest { REST_NO, REST_TIMED, REST_UNTIMED };
+
+/* See mm/grant.c. */
+struct grant {
+    struct memory *memory; /* NULL: none */
+    struct list node;
+    uint64_t used_at; /* the thread's `grant_uses` */
+};
 
 struct thread {
     struct object object;
@@ -78,8 +86,8 @@ struct thread {
     uint64_t host_ticks, host_since_ticks; /* abi/usage.h; its cpu_ticks at its guest's last stop, or 0 */
     struct cpu_mask affinity;
     uint64_t home_lead_pages;
-    struct memory *granted; /* see mm/grant.c */
-    struct list grant_node;
+    struct grant grant, timed_grants[TIMED_GRANTS_MAX];
+    uint64_t grant_uses;
     uint64_t missed_page; /* its address, for pager_await(); 0: none */
     bool missed_store, grant_stands;
     uint32_t wakeups, preemptions; /* a direct switch between a caller and its server is neither */

@@ -9,6 +9,9 @@ GUEST_TESTS += $(foreach program,$(GUEST_PROGRAMS),init:$(program) init:$(progra
 GUEST_PARALLEL := $(filter-out test/test_race,$(GUEST_PROGRAMS))
 GUEST_TESTS += $(foreach program,$(GUEST_PARALLEL),init:$(program),smp=$(GUEST_CPUS))
 LONG_TESTS_kernel += init:test/test_race,smp=$(GUEST_CPUS) init:test/test_race,smp=2,mitigations=all
+# The waiters for the kernel lock queue only on a machine that is not pausable.
+GUEST_TESTS += init:test/test_grants,smp=$(GUEST_CPUS),pausable=no init:test/test_ipc,smp=2,pausable=no
+LONG_TESTS_kernel += init:test/test_race,smp=$(GUEST_CPUS),pausable=no init:test/test_race,smp=$(GUEST_CPUS),threads=single,pausable=no
 # It fills all memory several times.
 GUEST_TESTS += init:test/test_caches,smp=2,mem=128
 # Who is starved by whom shows only where the host's own scheduling cannot help.

@@ -32,7 +32,7 @@ void syscall_use_isolation(void)
 static bool is_shared_call(const struct trap_frame *frame)
 {
     if (frame->rax == SYS_memory_rw)
-        return frame->r8 == IPC_READ_STANDING;
+        return frame->r8 == IPC_READ_STANDING || frame->r8 == IPC_READ_TIMED;
     return frame->rax == SYS_futex || frame->rax == SYS_yield || frame->rax == SYS_clock;
 }
 

@@ -12,6 +12,7 @@ static err_t check_operation(handle_t h, uint32_t op)
 #define OBJECT_ANY                          OBJECT_NONE
 #define OP(name, type, number, right, text) {number, OBJECT_##type, right},
 #include <../capture_ops.def>
+#include <../grant_ops.def>
 #include <../ops.def>
 #include <../pager_ops.def>
     };
