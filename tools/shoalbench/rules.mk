@@ -166,7 +166,7 @@ $(BUILD)/bench-size/size-request: $(addprefix tests/bench/linux/,grpc.c grpc.h p
 BENCH_TARGETS += bench-size
 .PHONY: bench-size
 bench-size: setup-test setup-bench build $(SIZE_FILES)
-	@PYTHONPATH=tools:tests/system/support $(PYTHON) -m shoalbench.size $(SIZE_ARGS)
+	@PYTHONPATH=tools:tests/system/support:tests/system/site $(PYTHON) -m shoalbench.size $(SIZE_ARGS)
 system-needs: $(SIZE_FILES)
 
 BENCH_TARGETS += bench-fences

@@ -89,6 +89,10 @@ static void few(void)
     madvise(pages, FAULTS * PAGE, MADV_NOHUGEPAGE);
     COUNT("page fault", FAULTS, touch(pages + i * PAGE, 1));
     MUST(!munmap(pages, FAULTS * PAGE));
+    pages = map(FAULTS * PAGE, MAP_PRIVATE);
+    for (long i = 0; i < FAULTS; i++)
+        touch(pages + i * PAGE, 1);
+    COUNT("munmap", FAULTS, MUST(!munmap(pages + i * PAGE, PAGE)));
     COUNT("futex wake of nobody", 2000, futex(&turn, FUTEX_WAKE, 1));
     COUNT("4 KiB through a pipe", 500, MUST(write(ends[1], data, PAGE) == PAGE && read(ends[0], data, PAGE) == PAGE));
     COUNT("/tmp create, write 4 KiB, unlink", 300, small_file());

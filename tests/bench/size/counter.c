@@ -12,7 +12,10 @@
  *   stack_bytes=N     the size of a kernel stack, and the least gap between two
  *
  * A turn is what a CPU runs between two switches. It is a server's if the server's code ran in it, so it includes the
- * server's system calls. A server is held for its turns; one with a mutex only while that is held or wanted. */
+ * server's system calls. A server is held for its turns; one with a mutex only while that is held or wanted.
+ *
+ * Port accesses and the bytes of string instructions are also counted by themselves, since they take much longer than
+ * their instructions suggest. */
 #include <elf.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -37,10 +40,15 @@
 #define CELLS           (1u << 18)
 #define INSTRUCTION_MAX 16u
 
+struct slow_work {
+    uint64_t ports, copied_bytes;
+};
+
 struct counts {
     uint64_t all, switches;
     struct {
-        uint64_t held, longest, holds;
+        uint64_t held, longest, holds, turns;
+        struct slow_work slow;
     } shared[SHARED_MAX];
 };
 
@@ -56,6 +64,7 @@ struct cpu {
     uint64_t now, settled, stack;
     uint32_t owner; /* of the turn, as far as is known */
     uint64_t taken_at[SHARED_MAX];
+    struct slow_work slow, slow_settled, slow_taken[SHARED_MAX];
 };
 
 struct site {
@@ -109,11 +118,19 @@ static void extend_hold(uint32_t number, uint64_t more, uint64_t length)
         counts.shared[number].longest = length;
 }
 
+static void charge_slow_work(uint32_t number, struct slow_work now, struct slow_work before)
+{
+    counts.shared[number].slow.ports += now.ports - before.ports;
+    counts.shared[number].slow.copied_bytes += now.copied_bytes - before.copied_bytes;
+}
+
 /* Charges the turn so far to its owner. */
 static void settle(struct cpu *cpu, uint64_t now)
 {
     const uint64_t span = now - cpu->settled;
+    const struct slow_work before = cpu->slow_settled;
     cpu->settled = now;
+    cpu->slow_settled = cpu->slow;
     if (cpu->owner == NOBODY)
         return;
     struct shared *s = &shared[cpu->owner];
@@ -121,12 +138,15 @@ static void settle(struct cpu *cpu, uint64_t now)
         return;
     counts.shared[cpu->owner].holds += s->hold == 0;
     s->hold += span;
+    charge_slow_work(cpu->owner, cpu->slow, before);
     extend_hold(cpu->owner, span, s->hold);
 }
 
 static void end_turn(struct cpu *cpu, uint64_t now)
 {
     settle(cpu, now);
+    if (cpu->owner != NOBODY)
+        counts.shared[cpu->owner].turns++;
     if (cpu->owner != NOBODY && !shared[cpu->owner].has_mutex)
         shared[cpu->owner].hold = 0;
     cpu->owner = NOBODY;
@@ -145,8 +165,15 @@ static void on_block(unsigned index, void *data)
 /* QEMU 7.2 also reports loads to a callback that asks only for stores. */
 static void on_string_access(unsigned index, uint32_t kind, uint64_t address, void *data)
 {
-    if (qemu_plugin_mem_is_store(kind))
-        on_block(index, data);
+    if (!qemu_plugin_mem_is_store(kind))
+        return;
+    on_block(index, data);
+    cpus[index].slow.copied_bytes += (union step){data}.cost;
+}
+
+static void on_port_access(unsigned index, void *data)
+{
+    cpus[index].slow.ports++;
 }
 
 /* A kernel thread may leave an address space without a switch. */
@@ -180,6 +207,7 @@ static void on_lock_take(unsigned index, void *data)
 {
     const union step step = {data};
     cpus[index].taken_at[step.who] = time_of(&cpus[index], step);
+    cpus[index].slow_taken[step.who] = cpus[index].slow;
 }
 
 static void on_lock_leave(unsigned index, void *data)
@@ -189,6 +217,7 @@ static void on_lock_leave(unsigned index, void *data)
     const uint64_t held = time_of(cpu, step) - cpu->taken_at[step.who];
     counts.shared[step.who].holds++;
     extend_hold(step.who, held, held);
+    charge_slow_work(step.who, cpu->slow, cpu->slow_taken[step.who]);
 }
 
 static void on_mutex_take(unsigned index, void *data)
@@ -243,8 +272,9 @@ static void on_end(unsigned index, void *data)
 {
     fprintf(out, "{\"all\": %.0f, \"switches\": %" PRIu64 ", \"shared\": [", instructions(counts.all), counts.switches);
     for (uint32_t i = 0; i < shared_count; i++)
-        fprintf(out, "%s[%.0f, %.0f, %" PRIu64 "]", i ? ", " : "", instructions(counts.shared[i].held),
-                instructions(counts.shared[i].longest), counts.shared[i].holds);
+        fprintf(out, "%s[%.0f, %.0f, %" PRIu64 ", %" PRIu64 ", %" PRIu64 ", %" PRIu64 "]", i ? ", " : "",
+                instructions(counts.shared[i].held), instructions(counts.shared[i].longest), counts.shared[i].holds,
+                counts.shared[i].turns, counts.shared[i].slow.ports, counts.shared[i].slow.copied_bytes);
     fprintf(out, "], \"profile_bytes\": %u, \"profile\": [", CELLS * CELL_BYTES);
     write_profile();
     fprintf(out, "]}\n");
@@ -315,6 +345,13 @@ static uint16_t string_bytes(const uint8_t *code, size_t bytes)
     return code[bytes - 1] & WIDE ? width : 1;
 }
 
+/* `in` and `out`, with the port in the instruction or in dx. */
+static bool is_port_access(const uint8_t *code, size_t bytes)
+{
+    enum { OPERAND_16 = 0x66, IN_OUT = 0xe4, VARIANTS = 0x0b };
+    return (code[bytes > 1 && code[0] == OPERAND_16] & ~VARIANTS) == IN_OUT;
+}
+
 static plugin_callback *mark_action(const uint8_t *code, size_t bytes)
 {
     if (bytes != MARK_BYTES)
@@ -356,7 +393,7 @@ static void on_translate(uint64_t id, struct plugin_block *block)
                                              PLUGIN_READS_AND_WRITES, store.pointer);
         else
             step.cost += UNIT;
-        plugin_callback *mark = mark_action(code, bytes);
+        plugin_callback *mark = is_port_access(code, bytes) ? on_port_access : mark_action(code, bytes);
         if (mark)
             qemu_plugin_register_vcpu_insn_exec_cb(instruction, mark, PLUGIN_NO_REGISTERS, NULL);
         watch_sites(instruction, step.who, step.cost);

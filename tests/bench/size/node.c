@@ -1,4 +1,7 @@
-/* size-node: what every task of a full node does at once. It runs in an image with Python and numpy. */
+/* What every task of a full node does at once. It runs in an image with Python and numpy.
+ *   size-node             in the image, /data and scratch space
+ *   size-node /net/NAME   in that mount
+ *   size-node build       in an image with gcc and make instead */
 #include "measure.h"
 
 #include <arpa/inet.h>
@@ -6,10 +9,9 @@
 #include <spawn.h>
 #include <sys/stat.h>
 
-enum { ROUNDS = 500, LARGE_BYTES = 65536, LARGE_PIECES = 32 };
+enum { ROUNDS = 500, LARGE_BYTES = 65536, LARGE_PIECES = 32, WRITERS = 128, SOURCES = 8 };
 
 #define IMAGE_FOLDER "/usr/lib/python3/dist-packages/numpy/core"
-#define DATA_FOLDER  "/data/project/source"
 
 static char data[LARGE_BYTES];
 
@@ -64,12 +66,63 @@ static void use_files(const char *place, const char *small, const char *missing,
     MUST(!close(file));
 }
 
-static void use_data(void)
+static void shell(const char *directory, const char *script)
 {
-    MUST(!mkdir("/data/project", 0700) && !mkdir(DATA_FOLDER, 0700));
-    create(DATA_FOLDER "/small", 1, 2 * PAGE);
-    create(DATA_FOLDER "/large", LARGE_PIECES, LARGE_BYTES);
-    use_files("in /data", DATA_FOLDER "/small", DATA_FOLDER "/missing", DATA_FOLDER "/large");
+    run((char *[]){"/bin/sh", "-ec", (char *)script, "sh", (char *)directory, NULL});
+}
+
+static char *path_in(const char *top, const char *name)
+{
+    char *path;
+    MUST(asprintf(&path, "%s/%s", top, name) > 0);
+    return path;
+}
+
+/* The environment has the standard library too, as one of conda does. */
+static void import_from(const char *top, const char *place)
+{
+    shell(top, "mkdir -p $1/env/lib; cp -R --preserve=timestamps /usr/lib/python3* $1/env/lib");
+    MUST(!setenv("PYTHONHOME", path_in(top, "env"), 1));
+    char *const words[] = {"/usr/bin/python3", "-c", "import numpy; assert not numpy.__file__.startswith('/usr')",
+                           NULL};
+    COUNT_WARM(named("Python with numpy", place), 2, run(words));
+    MUST(!unsetenv("PYTHONHOME"));
+}
+
+static void use_shared(const char *top, const char *place)
+{
+    char *small = path_in(top, "project/source/small"), *large = path_in(top, "project/source/large");
+    shell(top, "mkdir -p $1/project/source");
+    create(small, 1, 2 * PAGE);
+    create(large, LARGE_PIECES, LARGE_BYTES);
+    use_files(place, small, path_in(top, "project/source/missing"), large);
+    import_from(top, place);
+}
+
+/* Each writes 256 KiB in pieces of 4 KiB. */
+static void write_together(void)
+{
+    for (int i = 0; i < WRITERS; i++) {
+        char path[32];
+        snprintf(path, sizeof path, "/data/output-%d", i);
+        if (fork())
+            continue;
+        create(path, 64, PAGE);
+        _exit(0);
+    }
+    for (int status, i = 0; i < WRITERS; i++)
+        MUST(wait(&status) > 0 && !status);
+}
+
+static void build(void)
+{
+    shell("/data/build",
+          "mkdir $1; cd $1; for n in 1 2 3 4 5 6 7 8; do echo all: $n.o >> Makefile;"
+          "printf '#include <stdio.h>\\n#include <stdlib.h>\\nint f(void) { return puts(getenv(\"X\")); }\\n' > $n.c;"
+          "done; make -s -j8");
+    measure_begin();
+    shell("/data/build", "make -s -B -j8 -C $1 CFLAGS=-O2");
+    measure_end("a source file of a parallel build in /data", SOURCES);
 }
 
 static void write_scratch_file(int pieces, size_t piece_bytes)
@@ -115,14 +168,27 @@ static void use_loopback(void)
     MUST(!close(s) && !close(listener) && waitpid(child, NULL, 0) == child);
 }
 
-int main(void)
+static void use_node(void)
 {
     COUNT_WARM("Python with numpy", 2, run((char *[]){"/usr/bin/python3", "-c", "import numpy", NULL}));
     COUNT_WARM("starting a process", 20, run((char *[]){"/bin/true", NULL}));
     use_files("in an image", IMAGE_FOLDER "/__init__.py", IMAGE_FOLDER "/missing.py", "/usr/bin/python3");
-    use_data();
+    use_shared("/data", "in /data");
+    measure_begin();
+    write_together();
+    measure_end("one of 128 writers in /data", WRITERS);
     use_scratch_files();
     use_loopback();
+}
+
+int main(int count, char **words)
+{
+    if (count == 1)
+        use_node();
+    else if (strcmp(words[1], "build") == 0)
+        build();
+    else
+        use_shared(words[1], "in /net");
     puts("THE END");
     return 0;
 }

@@ -11,6 +11,13 @@ def test_the_busiest_lock_limits_the_cores():
     assert cost.switches == 3
 
 
+def test_ports_and_copies_have_their_price():
+    lock, server = [330, 330, 2, 0, 3, 960], [600, 600, 1, 1, 0, 0]
+    cost = counter.cost_of({"all": 1000, "switches": 0, "shared": [lock, server], "profile": []}, 1)
+    assert cost.busiest() == counter.SHARED[1]
+    assert (round(cost.serial_ns()), cost.exclusive_acquisitions()) == (100 + 3000 + 96, 2)
+
+
 def segment(sequence=0, acknowledged=0, payload=0, flags=0):
     ip = struct.pack(">BxH5xB10x", 0x45, 40 + payload, wire.TCP)
     return bytes(12) + wire.IPV4 + ip + struct.pack(">4xIIBB6x", sequence % 2 ** 32, acknowledged % 2 ** 32, 5 << 4, flags)

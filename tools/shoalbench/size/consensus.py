@@ -37,9 +37,11 @@ def cheaper_of_two(nodes: CountedCluster, node: int, operation: str, count: int,
 
 def weighted_sum(costs: list[tuple[float, Cost]]) -> Cost:
     instructions = sum(weight * cost.instructions for weight, cost in costs)
-    shared = {name: Use(sum(weight * cost.shared[name].held for weight, cost in costs),
-                        max(cost.shared[name].longest for _, cost in costs),
-                        sum(weight * cost.shared[name].holds for weight, cost in costs)) for name in SHARED}
+
+    def use_of(name: str) -> Use:
+        summed = Use(*map(sum, zip(*([weight * value for value in cost.shared[name]] for weight, cost in costs))))
+        return summed._replace(longest=max(cost.shared[name].longest for _, cost in costs))
+    shared = {name: use_of(name) for name in SHARED}
     hottest: dict[str, float] = collections.defaultdict(float)
     for weight, cost in costs:
         for function, share in cost.hottest.items():

@@ -17,16 +17,27 @@ KERNEL = BUILD / "kernel.elf"
 # All that the programs of a node queue behind. A new lock or server of that kind needs an entry here.
 KERNEL_LOCKS = {"kernel lock": "the_kernel_lock"}  # the variable
 KERNEL_THREADS = {"cluster thread": "thread_main", "reaper": "reaper_main"}  # the function at which it starts
-SERVERS = ["names", "process", "net", "virtio_net", "fsd", "imaged", "disks", "logstore", "virtio_blk"]
+SERVERS = ["names", "process", "net", "virtio_net", "fsd", "imaged", "nfs-client", "disks", "logstore", "virtio_blk"]
 SERVER_MUTEXES = {"fsd": "tasks_mutex"}  # the os_mutex that serializes its threads; other servers count as one thread
 SHARED = [*KERNEL_LOCKS, *KERNEL_THREADS, *SERVERS]
+
+# The assumed prices of serial time: 3 GHz with one instruction in each cycle, a microsecond for a port, and copies at 10 GB/s.
+INSTRUCTION_NS, PORT_NS, COPIED_BYTE_NS = 1 / 3, 1000, 0.1
+BYTES_PER_INSTRUCTION = 32  # as the plugin counts a copy
 
 
 class Use(NamedTuple):
     """Of one shared lock, in instructions."""
     held: float  # for each operation
     longest: float
-    holds: float  # for each operation
+    holds: float  # this and the rest are for each operation too
+    turns: float = 0  # how often a server or thread has run
+    ports: float = 0
+    copied_bytes: float = 0
+
+    def ns(self) -> float:
+        instructions = self.held - self.copied_bytes / BYTES_PER_INSTRUCTION
+        return instructions * INSTRUCTION_NS + self.ports * PORT_NS + self.copied_bytes * COPIED_BYTE_NS
 
 
 class Cost(NamedTuple):
@@ -40,6 +51,13 @@ class Cost(NamedTuple):
 
     def serial(self) -> float:
         return self.shared[self.busiest()].held
+
+    def serial_ns(self) -> float:
+        """The priced time under the lock that is held for longest. Its inverse bounds the rate of the whole node."""
+        return max(use.ns() for use in self.shared.values())
+
+    def exclusive_acquisitions(self) -> float:
+        return self.shared["kernel lock"].holds
 
     def cores(self) -> float:
         """The most cores that this operation can keep busy, by Amdahl's law."""
@@ -122,8 +140,8 @@ def hottest(record: dict[str, Any]) -> dict[str, float]:
 
 
 def cost_of(record: dict[str, Any], operations: int) -> Cost:
-    shared = {name: Use(held / operations, longest, holds / operations)
-              for name, (held, longest, holds) in zip(SHARED, record["shared"])}
+    shared = {name: Use(held / operations, longest, *(count / operations for count in counts))
+              for name, (held, longest, *counts) in zip(SHARED, record["shared"])}
     return Cost(record["all"] / operations, shared, hottest(record), record["switches"] / operations)
 
 

@@ -25,7 +25,9 @@ LIMIT_S = 1800
 CLUSTER_MIB = 4096
 # The kernel's addresses must be those of its file. Long timers keep a busy host from causing elections.
 # AES takes fewer instructions, but an emulated node would not choose it: there it takes more time.
-CLUSTER_CONFIGURATION = ["kaslr = off", "lease_ms = 60000", "election_ms = 10000", "heartbeat_ms = 1000", "link_cipher = aes"]
+# Counts are to stand for a physical machine, which cannot be paused.
+CLUSTER_CONFIGURATION = ["kaslr = off", "pausable = no", "lease_ms = 60000", "election_ms = 10000", "heartbeat_ms = 1000",
+                         "link_cipher = aes"]
 LINUX_OPTIONS = "console=ttyS0 quiet panic=-1 mitigations=off tsc=reliable no_timer_check cryptomgr.notests"
 LINUX_SCRIPT = """#!/bin/busybox sh
 /bin/busybox --install -s /bin
@@ -115,7 +117,7 @@ class Machines(contextlib.ExitStack):
         command += ' && echo THE" "END && sleep 999'
         if system == "Shoal":
             return ["-kernel", KERNEL, "-initrd", self.shoal_image,
-                    "-append", f"panic=exit;kaslr=off;disk=none;address=10.0.0.{node}/24;run={command}"]
+                    "-append", f"panic=exit;kaslr=off;pausable=no;disk=none;address=10.0.0.{node}/24;run={command}"]
         return ["-kernel", linux_image.kernel(), "-initrd", self.linux_archive,
                 "-append", f"{LINUX_OPTIONS} NODE={node} -- @@{command}"]
 

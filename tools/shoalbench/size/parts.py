@@ -8,7 +8,7 @@ from . import flushes, iperf3, peer_files
 from .consensus import raft
 from .counter import Cost
 from .events import events
-from .full_node import full
+from .full_node import build, full, net
 from .machines import LIMIT_S, CountedCluster, Machines
 from .report import Row, number, show_cost, show_costs
 from .requests import requests, servers
@@ -93,8 +93,8 @@ def cpus(bench: Bench) -> list[Row]:
     command = "sleep 1 && /bin/size-calls few"  # with spare CPUs, a command starts while the servers are still ending the boot
     one, many = (bench.machines.costs("Shoal", command, smp=smp) for smp in ("1", "128,sockets=2,threads=2"))
     show_costs(many, {})
-    ratio = many["page fault"].instructions / one["page fault"].instructions
-    return [Row("A page fault with 128 CPUs, against one", ratio, "at most", 1.1)]
+    return [Row(f"{title} with 128 CPUs, against one", many[name].instructions / one[name].instructions, "at most", 1.1)
+            for title, name in (("A page fault", "page fault"), ("`munmap`", "munmap"))]
 
 
 def big(bench: Bench) -> list[Row]:
@@ -297,6 +297,6 @@ def moosefs(bench: Bench) -> list[Row]:
 
 
 # In the order in which they run: the last three would add to what the repair copies.
-PARTS = {part.__name__: part for part in (calls, full, cpus, big, boot, tcp, offloads, crowd, loopback, events, losses, window,
-                                          iperf, requests, servers,
+PARTS = {part.__name__: part for part in (calls, full, build, net, cpus, big, boot, tcp, offloads, crowd, loopback, events,
+                                          losses, window, iperf, requests, servers,
                                           small, raft, pipe, idle, moosefs, write, read, scrub, repair, random, tree, stores)}

@@ -5,7 +5,8 @@ from .counter import Cost
 __all__ = ["COSTS_HEADER", "Row", "number", "show_cost", "show_costs"]
 
 HOTTEST = 8
-COSTS_HEADER = f"  {'':44}{'Shoal':>12}{'Linux':>12}{'switches':>10}{'cores':>8}  {'busiest lock: share, holds':<31}longest hold"
+COSTS_HEADER = (f"  {'':44}{'Shoal':>12}{'Linux':>12}{'switches':>10}{'serial ns':>12}{'exclusive':>11}{'cores':>8}  "
+                f"{'busiest lock: share, holds':<31}longest hold")
 
 
 def show_cost(name: str, shoal: Cost, linux: Cost | None = None) -> None:
@@ -13,6 +14,7 @@ def show_cost(name: str, shoal: Cost, linux: Cost | None = None) -> None:
     line += f"{number(shoal.switches):>10}"
     if shoal.serial():
         busiest = f"{shoal.busiest()}: {1 / shoal.cores():.0%}, {number(shoal.shared[shoal.busiest()].holds)}"
+        line += f"{number(shoal.serial_ns()):>12}{number(shoal.exclusive_acquisitions()):>11}"
         line += f"{number(shoal.cores()):>8}  {busiest:<31}{number(shoal.longest())} ({shoal.longest_held()})"
     print(line, flush=True)
     if shoal.hottest:
