@@ -14,3 +14,9 @@ op stand 2 "A standing grant (REPLY_GRANT) for the file's first `end` bytes, whi
   out u64 bytes
   out u64 position
   fail E_NOT_SUPPORTED
+
+op lend 3 "A timed grant (abi/timed_grants.h) for a cache that has the file's bytes at their own offsets. `attributes` hold as long as `ticket` does. file.read at the offset of a missing page may load it. The file's own position stays. Optional"
+  out u64 ticket
+  out u64 position
+  out bytes attributes[128]
+  fail E_NOT_SUPPORTED

@@ -79,7 +79,7 @@ op visit 45 "A root of the layer that has `file`, which is a root or an open fil
   out handle root
   fail E_ACCESS, E_FULL, E_NO_MEMORY
 
-op known_paths 46 "On a root: a standing grant for its image's cache, with the layer's struct known_changes (abi/known_paths.h). Optional"
+op known_paths 46 "On a root: a standing grant for its image's cache, with the layer's struct known_changes (abi/known_paths.h). The table at `table_at` is always empty. Optional"
   out u64 table_at
   out u64 buckets
   out u64 inode_base
@@ -93,7 +93,7 @@ op open_known 47 "On a root: open for reading the image's regular file `inode`, 
   out handle file
   fail E_INVALID, E_FULL, E_NO_MEMORY
 
-op look_up 48 "On a root: as names.attributes, but the answer is a struct known_path, which the table gets too. One without marks depends on the layer, and has only attributes"
+op look_up 48 "On a root: as names.attributes, but the answer is a struct known_path, which the user's table gets too. One without marks depends on the layer, and has only attributes"
   in  string path[240]
   out bytes entry[256]
   fail E_NO_ENTRY, E_NOT_DIRECTORY, E_SYMLINK, E_INVALID
@@ -104,4 +104,11 @@ op stand 49 "On a root: as direct_read.stand, for an open file of its layer. The
   out u64 end
   out u64 bytes
   out u64 position
+  fail E_NOT_SUPPORTED
+
+op table 60 "On a root: as known_paths, and also a timed grant for the user's table of lookups in the image (abi/lookups.h). Optional"
+  out u64 ticket
+  out u64 buckets
+  out u64 inode_base
+  out bytes changes[512]
   fail E_NOT_SUPPORTED

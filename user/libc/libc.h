@@ -7,6 +7,7 @@
 #include <stdint.h>
 #include <sys/types.h>
 
+#include "files/io/lent_file.h"
 #include "files/io/pipe_end.h"
 #include "files/io/position.h"
 #include "net/viewer.h"
@@ -50,6 +51,7 @@ struct open_file {
     int32_t standing_pause;   /* see direct_read_ask */
     uint64_t serial;          /* unique in the process */
     struct file_position position;
+    struct file_loan loan;
     struct signal_file *signals; /* if it is a signalfd */
     struct read_ahead *ahead;
     struct epoll *epoll;     /* if it is an epoll instance */

@@ -1,12 +1,12 @@
 /* Known paths: what the image server has found in an image, in a table that programs read without a message.
  *
- * 1. The table lies behind the unpacked file system, in the image's cache. So one standing grant (REPLY_GRANT) covers
- * the table and the bytes of all files. The kernel may evict any page of it, and the server replaces only whole pages.
+ * 1. Each user has a table of lookups for the image (lookups.h), and a standing grant (REPLY_GRANT) covers the bytes of
+ *    all its files. Programs of release 0.7 expect a table of struct known_bucket behind those. They find it empty.
  * 2. An entry describes an absolute path in the image itself, without following a final link. It is therefore true for
- *    ever, and all layers of the image share it. Each user has entries of its own, because keys can be made to collide.
+ *    ever, and all of that user's layers share it.
  * 3. An entry has a *mark* for each name that the walk has looked up, and one for the file that it has found. It
  * applies to a layer unless one of them is among that layer's changes.
- * 4. The changes are a Bloom filter that only grows. A program gets it with its grant. When a change adds to it, the
+ * 4. The changes are a Bloom filter that only grows. A program gets it with its grants. When a change adds to it, the
  *    server recalls the grants before it answers. So a program that has just read under its grant has the whole filter.
  */
 #pragma once
@@ -23,7 +23,7 @@ struct known_key {
 };
 
 struct known_path {
-    struct known_key key;
+    struct known_key key; /* unused */
     uint32_t user, mark_count;
     struct file_attributes attributes;   /* kind 0: there is no such file. `inode` lacks the image's `inode_base` */
     uint64_t run_at, run_bytes, tail_at; /* a file's first `run_bytes` lie at `run_at`, and the rest at `tail_at` */

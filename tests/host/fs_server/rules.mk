@@ -2,14 +2,14 @@
 #   make sim-undo [SEEDS=N] [SEED=FIRST]   more seeds of test_undo_model.c and job_model.c, without sanitizers
 #   make mutants-undo [ONLY=PART]          it must find every mutant of tests/host/fs_server/mutants
 FS_HANDLERS := $(addprefix $(FS)/server/,events.c main.c name_space.c watched.c workers.c) $(wildcard $(FS)/server/paging/*.c) \
-  $(addprefix $(FS)/server/requests/,binds.c lock_waiters.c lockers.c refusals.c released.c serve_files.c serve_locks.c \
+  $(addprefix $(FS)/server/requests/,binds.c lock_waiters.c lockers.c refusals.c released.c serve_files.c serve_lending.c serve_locks.c \
     serve_paths.c serve_quotas.c serve_recovery.c)
 FS_UNDO := $(filter-out %_files.c,$(wildcard user/bin/mover/data/*.c)) $(addprefix user/bin/mover/,map.c records.c) \
   tests/host/fs_server/mover.c
-FS_MACHINES := $(FS_CORE) lib/base/format.c $(addprefix tests/sim/fs/,departure.c disks.c helpers.c locks.c machines.c tasks.c)
+FS_MACHINES := $(FS_CORE) lib/base/format.c $(addprefix tests/sim/fs/,caches.c departure.c disks.c helpers.c locks.c machines.c tasks.c)
 HOST_SRCS_fs_server := $(FS_HANDLERS) $(FS_UNDO) user/lib/jobs/checkpoint.c lib/base/crc32c.c \
   $(addprefix user/libos/,serve.c stub.c) $(VFS_SERVE) user/lib/pager/cache_table.c \
-  $(filter $(foreach name,capture directory file fs inotify names quotas recovery replicas snapshots special transfer,$(GEN)/idl/$(name)_%),$(IDL_SOURCES)) \
+  $(filter $(foreach name,capture direct_read directory file fs inotify lookups names quotas recovery replicas snapshots special transfer,$(GEN)/idl/$(name)_%),$(IDL_SOURCES)) \
   $(addprefix tests/host/fs_server/,client.c job_model.c model.c server.c supervisor.c) $(FAKE_KERNEL)
 HOST_ARCHIVES_fs_server := $(FS_MACHINES:%.c=$(SANITIZED)/%.o)
 FS_TEST_FLAGS = -ffunction-sections -D_GNU_SOURCE '-Dthe_fs=(*served_fs)' $(FAKE_KERNEL_FLAGS) -iquote tests/sim/fs -iquote user/bin/mover \

@@ -284,8 +284,8 @@ err_t file_change(handle_t file, uint64_t deadline, uint32_t which, uint32_t mod
 err_t directory_link_file(handle_t names, uint64_t deadline, const char *path, handle_t file, handle_t directory) { abort(); }
 err_t content_memory(struct content *c, uint64_t inode, const struct erofs_data *data, handle_t *memory_out) { abort(); }
 err_t content_grant(const struct content *c, handle_t reply) { return E_OK; }
-void content_add_known(const struct content *c, const struct known_path *path) { abort(); }
-struct known_key shoal_known_key(const char *path, size_t bytes, uint32_t user) { abort(); }
+void content_add_known(struct content *c, uint32_t user, const struct lookup_entry *entry) { abort(); }
+uint64_t content_lend_table(struct content *c, uint32_t user, handle_t reply, uint64_t *buckets_out) { abort(); }
 bool shoal_level_is_below(uint32_t wanted) { return false; }
 void content_recall(const struct content *c) {}
 err_t lent_write(handle_t reply, uint64_t offset, const void *from, uint64_t bytes) { abort(); }

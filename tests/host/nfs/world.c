@@ -61,6 +61,8 @@ bool host_start_thread(void (*run)(void *), void *argument)
     return !pthread_create(&thread, NULL, begin_thread, start) && !pthread_detach(thread);
 }
 
+void host_withdraw(struct node *node) {}
+
 void host_warn(const char *text)
 {
     puts(text);

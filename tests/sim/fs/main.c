@@ -1,9 +1,10 @@
 /* Runs seeds, each in a process of its own. The seed also selects the scenario.
  *
  *     fs [--seed FIRST] [--seeds COUNT] [--scenario NAME] [--trace] [--stop] [--fixture FILE|-] [--level N]
- *        [--files COUNT] [--numbers plain|sparse|large] [--nodes COUNT]
+ *        [--files COUNT] [--numbers plain|sparse|large] [--nodes COUNT] [--lend]
  *
  * The seed also selects the nodes' numbers, unless --numbers does. With `large`, they work as in a large cluster.
+ * With --lend, programs read and look up paths under grants wherever they can.
  * With --nodes, it selects among the scenarios that run on any number of nodes. */
 #include "oracles/oracles.h"
 
@@ -123,6 +124,7 @@ static const struct scenario named[] = {{"faults", scenario_faults},
                                         {"thousand-flocks", scenario_thousand_flocks},
                                         {"terms", scenario_terms},
                                         {"values", scenario_values},
+                                        {"lending", scenario_lending},
                                         {"bad-links", scenario_bad_links},
                                         {"laggards", scenario_laggards},
                                         {"many-writers", scenario_many_writers},
@@ -238,6 +240,7 @@ int main(int argc, char **argv)
     bool stop = false;
     for (int i = 1; i < argc; i++) {
         world.trace |= !strcmp(argv[i], "--trace");
+        world.lends |= !strcmp(argv[i], "--lend");
         stop |= !strcmp(argv[i], "--stop");
         if (!strcmp(argv[i - 1], "--seed"))
             seed = strtoull(argv[i], NULL, 10);

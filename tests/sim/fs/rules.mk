@@ -35,6 +35,9 @@ SIM_TESTS += $(call fs_kept_seeds,faults,567 2258 2741 3254) $(call fs_kept_seed
 SIM_TESTS += $(FS_SIM),--seeds,93 $(FS_FIXTURES:%=$(FS_SIM),--fixture,%) $(FS_SIM),--level,3,--fixture,$(firstword $(FS_FIXTURES)) \
   $(HASHRING_SIM),100
 SIM_TESTS += $(FS_SIM),--scenario,shared-flocks,--seeds,2
+SIM_TESTS += $(FS_SIM),--scenario,lending,--seeds,8 $(FS_SANITIZED),--scenario,lending $(FS_SIM),--lend,--scenario,mixed,--seeds,10 \
+  $(FS_SIM),--lend,--nodes,3,--seeds,10
+LONG_TESTS_simulators += $(FS_SIM),--lend,--seed,90,--seeds,60 $(FS_SIM),--lend,--scenario,mixed,--seeds,200 $(FS_SIM),--lend,--nodes,3,--seeds,200
 LONG_TESTS_simulators += $(FS_SIM),--scenario,thousand-flocks,--seeds,1
 SIM_TESTS += $(FS_SANITIZED),--seeds,4 $(FS_SIM),--scenario,mixed,--seeds,36
 SIM_TESTS += $(FS_SIM),--scenario,bad-links,--seeds,20 $(FS_SIM),--scenario,laggards,--seeds,20 $(FS_SIM),--scenario,laggards,--nodes,3,--seed,5400

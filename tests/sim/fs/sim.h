@@ -127,6 +127,8 @@ struct world {
     uint32_t fresh_starts; /* how often the scenario has discarded all data */
     bool may_lose_data;    /* the scenario takes more than the replicas can survive, or changes registers itself */
     bool forges_permits;
+    bool lends;                        /* programs try their grants first, as libc does */
+    uint64_t lent_lookups, lent_reads; /* that have needed no server */
     bool has_full_lock_table, has_space_shares;
     bool trace;
 };
@@ -168,6 +170,10 @@ uint32_t number_of(uint32_t node);
 uint32_t machine_of(uint32_t number);
 bool has_mark(uint64_t store);
 err_t reach_raft(const struct fs *fs);
+
+/* caches.c. As a copy under a timed grant on that server's node. */
+#define MEMBERSHIP_TIME (100 * MILLISECOND)
+err_t read_lent(struct fs *fs, uint64_t ticket, uint64_t offset, void *to, size_t bytes);
 
 /* disks.c */
 struct disk *disk_in(uint32_t node, uint32_t drive);
@@ -305,6 +311,7 @@ void scenario_disk_faults(void);
 void scenario_deep_queue(void);
 void scenario_large_transfers(void);
 void scenario_read_leases(void);
+void scenario_lending(void);
 void scenario_kept_states(void);
 void scenario_mappings(void);
 void scenario_mixed(void);

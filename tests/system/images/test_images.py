@@ -117,6 +117,12 @@ def test_what_a_program_knows_of_its_image_follows_each_change(cluster):
     assert [inside(cluster, "known_paths").split() for _ in range(2)] == [["ready", "intact"]] * 2
 
 
+def test_an_images_table_shows_no_other_users_lookups(cluster):
+    keeper = "borrower warm /etc/conf.d/a; borrower has /etc/conf.d/a"
+    assert inside(cluster, keeper, "on 1") == "yes"
+    assert inside(cluster, "borrower has /etc/conf.d/a", "allow status read nodes -- on 1") == "no"
+
+
 def test_fork_in_a_full_layer_shares_the_position_or_fails(cluster):
     assert inside(cluster, "known_paths --full").split() == ["shared"]
 

@@ -6,6 +6,7 @@ import pytest
 from access_clients import Api, Visitor, ok, run
 from clusters import booted
 from job_cluster import Shell
+from movable import move_on
 from nfs_site import HOST, cluster_with_server, needs_root, with_each_server
 
 pytestmark = needs_root
@@ -40,6 +41,23 @@ def alice(sh, tmp_path_factory):
     ok(sh.cluster.ssh(1, "access add-key alice --role account", visitor.public))
     sh("access site set alice 1001 100")
     return visitor
+
+
+def test_programs_that_read_by_themselves_see_each_change_on_their_node(sh):
+    assert sh("borrower local /net/open/lent") == "intact\n"
+
+
+def test_a_task_that_reads_by_itself_moves_and_sees_a_change_at_the_server(sh, files):
+    (files / "lines").write_text("old\n" * 1000)
+    sh("run --job --name reads --movable borrower follow /net/open/lines /net/open/reads.stop")
+    sh.until(lambda: sh("job logs reads"), "the task to begin")
+    for _ in range(3):
+        move_on(sh, "reads")
+    with (files / "lines").open("r+") as lines:
+        lines.write("new\n")
+    sh.until(lambda: sh("job logs reads") != "old\n", "the task sees the change")
+    (files / "reads.stop").touch()
+    assert sh("job wait reads > /dev/null; job logs reads") == "old\nnew\n"
 
 
 def test_tasks_on_three_nodes_share_an_output_file(alice, files):

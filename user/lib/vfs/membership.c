@@ -22,11 +22,16 @@ __attribute__((noinline)) static void refresh(struct membership *slot, struct me
         *slot = group_list_has(&list, asked.group) ? asked : (struct membership){0};
 }
 
-bool vfs_cluster_has_member(uint32_t group, uint32_t user)
+uint64_t vfs_cluster_member_until(uint32_t group, uint32_t user)
 {
     static struct membership cache[CACHE_SLOTS];
     struct membership *slot = &cache[(user + group) % CACHE_SLOTS];
     if (slot->user != user || slot->group != group || os_deadline_ms(0) >= slot->valid_until)
         refresh(slot, (struct membership){user, group, os_deadline_ms(GROUP_CACHE_MS)});
-    return slot->user == user && slot->group == group;
+    return slot->user == user && slot->group == group ? slot->valid_until : 0;
+}
+
+bool vfs_cluster_has_member(uint32_t group, uint32_t user)
+{
+    return vfs_cluster_member_until(group, user) != 0;
 }

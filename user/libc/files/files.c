@@ -159,6 +159,15 @@ bool tty_is_path(const char *path)
     return strcmp(path, "/dev/tty") == 0 || strcmp(path, "/dev/ptmx") == 0 || strncmp(path, "/dev/pts/", 9) == 0;
 }
 
+/* The descriptor has not been returned yet, so nothing else uses the position. */
+static void borrow(struct open_file *file, const struct file_loan *loan)
+{
+    file->loan = *loan;
+    file->loan.pause = loan->ticket ? 0 : LOAN_REFUSAL_PAUSE;
+    file->position.is_private = true;
+    file->position.is_held = loan->ticket != 0;
+}
+
 static int adopt(const struct opening *o, uint32_t device, int flags)
 {
     int fd =
@@ -169,6 +178,8 @@ static int adopt(const struct opening *o, uint32_t device, int flags)
         return -1;
     file->device = device;
     file->position.is_private = o->kind == FILE_REGULAR && device == FILE_DEVICE_MEMORY;
+    if (o->loan && o->loan->is_offered)
+        borrow(file, o->loan);
     direct_read_credit(file, o->bytes);
     int error = o->kind == FILE_DIRECTORY && flags & O_CREAT ? EISDIR : 0; /* the server may be old */
     if (o->kind == FILE_SOCKET && !(flags & O_PATH))
@@ -244,6 +255,8 @@ static int open_named(struct path_at path, int flags, mode_t mode)
                              .close_on_exec = flags & O_CLOEXEC,
                              .may_be_known = !(flags & ~KNOWN_FLAGS),
                              .is_program = flags & O_EXEC};
+    struct file_loan loan = {0};
+    o.file.loan = o.may_be_known && !(flags & O_NONBLOCK) ? &loan : NULL;
     if (!fd_available()) /* before anything is created or truncated */
         return libc_fail(EMFILE);
     const err_t err = path_call(path, needs_of_open(flags), path_open_file, &o);

@@ -52,6 +52,7 @@ struct fs {
     struct chunks *chunks;
     struct reaper *reaper;
     const struct versioning_hooks *versioning;
+    const struct lease_users *lease_users;
 
     /* files/ */
     struct files *files;
@@ -62,6 +63,7 @@ struct fs {
     struct transactions *transactions;
     struct accounts *accounts;
     struct space *space;
+    struct lending *lending;
     struct opening *openings;
     const struct observer *observer; /* NULL: nothing is watched */
     const struct journaling *journaling;

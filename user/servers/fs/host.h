@@ -8,6 +8,7 @@
 
 #include <abi/log_severity.h>
 #include <abi/node_set.h>
+#include <vfs/caches.h> /* which the machine supplies too */
 
 #define MILLISECOND 1000000ull
 #define SECOND      (1000 * MILLISECOND)
@@ -60,6 +61,7 @@ uint64_t host_memory_bytes(void); /* that the server may use */
 uint64_t host_now(void);
 uint64_t host_calendar_time(void);
 struct host_clocks host_clocks(struct fs *fs);
+uint64_t host_member_until(uint32_t group, uint32_t user); /* as vfs_cluster_member_until */
 uint64_t host_random(void);
 uint64_t host_checksum(struct slice bytes);  /* blocks: checksum() with seed 0, while other tasks use other cores */
 void host_copy(void *to, struct slice from); /* blocks likewise */

@@ -1,7 +1,7 @@
 # /data: the file server bin/fsd.
 FS := user/servers/fs
 FS_CORE := $(wildcard $(FS)/*.c $(foreach part,peers store store/* quorum files files/* journal mappings heal snapshots server/core,\
-  $(FS)/$(part)/*.c) lib/hashring/src/*.c lib/paxos/src/*.c) $(VFS_RULES) lib/base/shares.c
+  $(FS)/$(part)/*.c) lib/hashring/src/*.c lib/paxos/src/*.c) $(VFS_RULES) $(VFS_LOOKUPS) lib/base/shares.c
 FS_INCLUDE := -I$(FS) $(VFS_INCLUDE) -Iuser/libos/include -Ilib/hashring/include -Ilib/paxos/include -isystem $(THIRD)/xxhash/src
 
 $(eval $(call BEARSSL_RULES,$(USER)/fs/bearssl,$$(USER_CFLAGS) -Ilib/base/freestanding))

@@ -1,7 +1,8 @@
 /* The images in use, and their unpacked blocks, which the kernel keeps in free memory.
  *
- * `lock` guards the list of images and their counts of users. It is never held while /data is read. An image's
- * `pinning` comes before it. An image is freed only when it has no users or mapped files, and is not `being_pinned`. */
+ * `lock` guards the list of images, their counts of users and their tables. It is never held while /data is read. An
+ * image's `pinning` comes before it. An image is freed only when it has no users or mapped files, and is not
+ * `being_pinned`. */
 #include "content.h"
 
 #include <abi/paging.h>
@@ -25,8 +26,14 @@
 #define TRIM_MS     250u
 
 #define SMALL_READ_BYTES 256u
-#define TABLE_SHARE      64u /* of the node's memory, for the known paths of one image */
-#define TABLE_BYTES_MAX  (16u << 20)
+#define TABLE_SHARE      2u /* of the node's memory, by which a table of known paths is sized */
+
+/* It lasts as long as its image. */
+struct user_table {
+    struct user_table *next;
+    uint32_t user;
+    struct lookup_table table;
+};
 
 uint64_t content_node_bytes;
 
@@ -114,6 +121,11 @@ static void content_free(struct content *c)
     pin_release(&c->pin);
     if (c->cache)
         os_handle_close(c->cache);
+    for (struct user_table *t = c->tables, *next; t; t = next) {
+        next = t->next;
+        vfs_cache_destroy(t->table.cache);
+        free(t);
+    }
     free(c->unpacked);
     free(c->packed);
     free(c->index);
@@ -179,24 +191,49 @@ err_t content_grant(const struct content *c, handle_t reply)
     return os_control(reply, OP_REPLY_GRANT, c->cache, true, 0, 0).err;
 }
 
+/* NULL without memory. */
+static const struct lookup_table *table_of(struct content *c, uint32_t user)
+{
+    os_mutex_lock(&lock);
+    struct user_table *t = c->tables;
+    while (t && t->user != user)
+        t = t->next;
+    struct user_table *fresh = t ? NULL : malloc(sizeof *fresh);
+    if (fresh && lookup_table_create(content_node_bytes / TABLE_SHARE, &fresh->table) == E_OK) {
+        fresh->next = c->tables;
+        fresh->user = user;
+        t = c->tables = fresh;
+    } else {
+        free(fresh);
+    }
+    os_mutex_unlock(&lock);
+    return t ? &t->table : NULL;
+}
+
+uint64_t content_lend_table(struct content *c, uint32_t user, handle_t reply, uint64_t *buckets_out)
+{
+    const struct lookup_table *table = table_of(c, user);
+    if (!table)
+        return 0;
+    *buckets_out = table->buckets;
+    return vfs_cache_lend(table->cache, reply, (struct grant_deadline){DEADLINE_NEVER, 0});
+}
+
 void content_recall(const struct content *c)
 {
     os_control(c->cache, OP_MEMORY_RECALL, 0, 0, 0, 0);
+    os_mutex_lock(&lock);
+    for (const struct user_table *t = c->tables; t; t = t->next)
+        vfs_cache_recall(t->table.cache);
+    os_mutex_unlock(&lock);
 }
 
-/* Of two threads that change one page at once, one may lose its entry. The next request adds that again. */
-void content_add_known(const struct content *c, const struct known_path *path)
+/* If another thread changes the same page, the entry may be lost. The next request adds it again. */
+void content_add_known(struct content *c, uint32_t user, const struct lookup_entry *entry)
 {
-    struct known_bucket page[PAGE_BYTES / sizeof(struct known_bucket)];
-    const uint64_t at = c->table_at + path->key.low % c->buckets * sizeof *page;
-    struct known_bucket *bucket = &page[at % PAGE_BYTES / sizeof *page];
-    if (os_cache_read(c->cache, at & -PAGE_BYTES, page, sizeof page))
-        memset(page, 0, sizeof page);
-    if (known_bucket_find(bucket, path->key, path->user))
-        return;
-    memmove(bucket->paths + 1, bucket->paths, sizeof bucket->paths - sizeof *path);
-    bucket->paths[0] = *path;
-    (void)os_cache_supply(c->cache, at & -PAGE_BYTES, page, sizeof page, false);
+    const struct lookup_table *table = table_of(c, user);
+    if (table)
+        lookup_table_put(table, entry);
 }
 
 /* ---- opening ---- */
@@ -228,10 +265,8 @@ static err_t content_read(struct content *c)
     TRY(read_index(c));
     c->packed = malloc(IMAGE_PACKED_BYTES_MAX);
     c->unpacked = calloc(1, IMAGE_BLOCK_BYTES);
-    const uint64_t table_bytes = MIN(content_node_bytes / TABLE_SHARE, TABLE_BYTES_MAX) & -PAGE_BYTES;
     c->table_at = (uint64_t)image_block_count(c->index) * IMAGE_BLOCK_BYTES;
-    c->buckets = table_bytes / sizeof(struct known_bucket);
-    TRY(os_cache_create(os_budget(), c->table_at + table_bytes, 0, &c->cache));
+    TRY(os_cache_create(os_budget(), c->table_at + PAGE_BYTES, 0, &c->cache));
     c->fs = (struct erofs){.read = read_root, .context = c, .bytes = c->index->root_bytes};
     if (!c->packed || !c->unpacked)
         return E_NO_MEMORY;

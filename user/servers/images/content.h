@@ -6,6 +6,7 @@
 #include <images/erofs.h>
 #include <images/store.h>
 #include <os/sync.h>
+#include <vfs/lookups.h>
 
 #include "pin.h"
 
@@ -15,9 +16,9 @@ struct content {
     image_hash hash;
     struct image_header *index;
     struct erofs fs;
-    uint64_t serial;            /* unique since the server started */
-    uint64_t table_at, buckets; /* of its known paths */
-    uint32_t mapped_files;      /* grows only while it has users */
+    uint64_t serial;       /* unique since the server started */
+    uint64_t table_at;     /* of the page that stands for the table of release 0.7 */
+    uint32_t mapped_files; /* grows only while it has users */
     /* Private to content.c and blocks.c. */
     struct content *next;
     uint32_t store;
@@ -28,7 +29,8 @@ struct content {
     uint8_t *packed, *unpacked;
     struct os_mutex pinning; /* guards `pin` */
     struct pin pin;
-    handle_t cache; /* of the unpacked file system, and then the known paths */
+    handle_t cache; /* of the unpacked file system, and then that page */
+    struct user_table *tables;
 };
 
 extern uint64_t content_node_bytes; /* the memory of the node */
@@ -42,9 +44,11 @@ err_t content_error(int error);
 void content_close(struct content *c);
 /* Gives the caller behind a Reply a standing grant for the unpacked file system. */
 err_t content_grant(const struct content *c, handle_t reply);
-/* Ends those grants in all layers. */
+/* The same for the user's table of known paths, as vfs_cache_lend. */
+uint64_t content_lend_table(struct content *c, uint32_t user, handle_t reply, uint64_t *buckets_out);
+/* Ends both kinds of grants in all layers. */
 void content_recall(const struct content *c);
-void content_add_known(const struct content *c, const struct known_path *path);
+void content_add_known(struct content *c, uint32_t user, const struct lookup_entry *entry);
 
 /* blocks.c. These block. */
 err_t blocks_reopen(struct content *c); /* the image's file */

@@ -82,6 +82,7 @@ err_t serve_generated(struct request *r, const struct images_generated_in *in, s
 err_t serve_locate(struct request *r, const struct images_locate_in *in, struct images_locate_out *out);
 
 /* known.c */
+err_t serve_table(struct request *r, const struct images_table_in *in, struct images_table_out *out);
 err_t serve_known_paths(struct request *r, const struct images_known_paths_in *in, struct images_known_paths_out *out);
 err_t serve_open_known(struct request *r, const struct images_open_known_in *in, struct images_open_known_out *out);
 err_t serve_look_up(struct request *r, const struct images_look_up_in *in, struct images_look_up_out *out);

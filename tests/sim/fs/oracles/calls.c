@@ -1,6 +1,7 @@
 /* Observes the calls on open files, and checks the errors that they owe. */
 #include "../../wrap.h"
 #include "files/contents/allocate.h"
+#include "files/lending/lending.h"
 #include "mappings/mapped.h"
 #include "oracles.h"
 #include "quorum/lease.h"
@@ -84,6 +85,8 @@ err_t probe_opener_open(struct fs *fs, const struct caller *caller, const char *
         change_committed(observed_opener_of(o)->file, open.truncation, UINT64_MAX);
     if (!err)
         observed_opener_of(o)->lease = lease;
+    if (!err)
+        borrower_asks(o, observed_opener_of(o));
     if (open.truncation)
         service_note_call(call, call.begun_at, err);
     return err;
@@ -126,7 +129,12 @@ err_t probe_opener_link(struct opener *o, const struct caller *caller, const cha
 err_t probe_opener_read(struct opener *o, uint64_t offset, void *to, uint32_t bytes, uint32_t *count)
 {
     const struct opener_call c = begin(o);
-    const err_t err = real_opener_read(o, offset, to, bytes, count);
+    err_t err = E_OK;
+    if (!borrower_reads(o, c.opener, offset, to, bytes, count)) {
+        err = real_opener_read(o, offset, to, bytes, count);
+        borrower_asks(o, c.opener);
+        lent_files_note_read(o, offset, err ? 0 : *count);
+    }
     if (!err && locks_passed_on(c.opener) < c.call.begun)
         violated("the old holder's reads of that file fail", "on node %u", c.call.fs->node);
     if (err == E_STALE_FENCE && !c.opener->has_locked && !c.opener->last.outcome)
@@ -215,7 +223,13 @@ err_t probe_opener_allocate(struct opener *o, struct vfs_allocation *a, struct o
 err_t probe_opener_attributes(struct opener *o, struct file_attributes *attributes)
 {
     const struct opener_call c = begin(o);
-    const err_t err = real_opener_attributes(o, attributes);
+    err_t err = E_OK;
+    if (borrower_reads(o, c.opener, 0, NULL, 0, &(uint32_t){0})) {
+        *attributes = c.opener->lent_attributes;
+    } else {
+        err = real_opener_attributes(o, attributes);
+        borrower_asks(o, c.opener);
+    }
     if (!err && attributes->kind == FILE_REGULAR) {
         contents_check_size(c.opener->file, c.call, attributes->bytes,
                             sees_unsynced(o, c) && !(o->flags & OPEN_APPEND));

@@ -191,6 +191,9 @@ err_t probe_path_open(struct fs *fs, const struct caller *caller, const char *pa
 {
     struct observed_open *open = expected_open;
     const struct observed_call call = call_begin(fs);
+    const uint64_t found = borrower_finds(fs, caller, path);
+    if (found)
+        check_name(call, caller, path, found);
     const bool creates = flags & OPEN_CREATE && !(flags & OPEN_UNNAMED);
     struct name_event *event = creates ? event_begin(caller, path, ANY_INODE) : NULL;
     const err_t err = real_path_open(fs, caller, path, flags, mode, inode, is_new);
@@ -223,7 +226,15 @@ err_t probe_path_describe(struct fs *fs, const struct caller *caller, const char
                           struct file_attributes *attributes)
 {
     const struct observed_call call = call_begin(fs);
-    TRY(real_path_describe(fs, caller, path, attributes));
+    if (borrower_looks_up(fs, caller, path, attributes)) {
+        check_name(call, caller, path, attributes->inode);
+        TRY(attributes->kind ? E_OK : E_NO_ENTRY);
+    } else {
+        const err_t err = real_path_describe(fs, caller, path, attributes);
+        if (!err || err == E_NO_ENTRY)
+            borrower_has_asked(fs, caller, path);
+        TRY(err);
+    }
     if (attributes->kind == FILE_REGULAR) {
         contents_check_size(observed_file_of(attributes->inode), call, attributes->bytes, false);
         contents_check_times(observed_file_of(attributes->inode), call, attributes);

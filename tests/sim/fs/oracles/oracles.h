@@ -44,7 +44,18 @@ struct observed_opener {
     bool owes_write_error;   /* a call that is no write has reported that loss */
     bool has_locked;
     uint64_t append; /* when the append began that has set its position, or 0 */
+    uint64_t ticket; /* with world.lends */
+    struct file_attributes lent_attributes;
 };
+
+/* borrowers.c. The first of each pair is false if the server must be asked, and the second follows its answer. */
+bool borrower_looks_up(struct fs *fs, const struct caller *caller, const char *path,
+                       struct file_attributes *attributes);
+void borrower_has_asked(struct fs *fs, const struct caller *caller, const char *path);
+uint64_t borrower_finds(struct fs *fs, const struct caller *caller, const char *path); /* as lent_paths_file */
+bool borrower_reads(struct opener *o, struct observed_opener *observed, uint64_t offset, void *to, uint32_t bytes,
+                    uint32_t *count);
+void borrower_asks(struct opener *o, struct observed_opener *observed);
 
 struct observed_open {
     struct fence fence;

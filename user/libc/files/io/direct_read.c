@@ -81,6 +81,8 @@ static err_t request_standing(struct open_file *file, uint64_t *position_out)
 
 bool direct_read_ask(struct open_file *file, uint64_t *position_out)
 {
+    if (file->loan.is_offered)
+        return lent_file_ask(file, position_out);
     if (!file->is_large)
         return false;
     if (__atomic_load_n(&file->standing_pause, __ATOMIC_RELAXED) > 0) {
@@ -127,7 +129,7 @@ err_t direct_read(struct open_file *file, uint64_t offset, char *to, size_t byte
 {
     uint64_t position, at, done;
     const uint32_t most = (uint32_t)MIN(bytes, PIECE_BYTES);
-    if (offset != FILE_OFFSET_OWN && file->is_large) {
+    if (offset != FILE_OFFSET_OWN && file->is_large && !file->loan.is_offered) {
         if (read_standing(file, offset, to, most, count_out))
             return E_OK;
         if (libc_standing_subject == file->serial) /* a page is missing, and a message loads it */

@@ -116,6 +116,9 @@ static err_t move_regular(struct open_file *file, uint64_t offset, void *data, s
 {
     if (file_is_known(file) && !known_file_read(file->known, offset, data, bytes, count_out))
         return E_OK;
+    if (file->loan.is_offered && !writes && offset != FILE_OFFSET_OWN &&
+        lent_file_read(file, offset, data, bytes, count_out))
+        return E_OK;
     err_t err = known_file_open(file);
     if (err)
         return err;

@@ -71,7 +71,9 @@ static bool describe_known(int fd, struct file_attributes *attributes_out)
     struct open_file *file = file_for_reading(fd);
     if (!file)
         return false;
-    const bool is_done = file_is_known(file) && !known_file_attributes(file->known, attributes_out);
+    bool is_done = file_is_known(file) && !known_file_attributes(file->known, attributes_out);
+    if (file->loan.is_offered)
+        is_done = lent_file_attributes(file, attributes_out);
     file_release(file);
     return is_done;
 }

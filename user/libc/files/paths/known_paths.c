@@ -14,6 +14,7 @@
 
 #include "files/io/direct_read.h"
 #include "files/io/standing.h"
+#include "lookups.h"
 #include "process/process.h"
 
 enum {
@@ -25,8 +26,9 @@ enum {
 static int32_t pause_left = FIRST_PAUSE;
 static struct known_changes changes; /* of all roots that any thread has got them from */
 static __thread struct {
-    uint64_t at, buckets, inode_base;
-    uint32_t user;
+    struct table_grant grant;
+    uint64_t inode_base;
+    handle_t root; /* that has given it */
 } table;
 
 void known_paths_forked(void)
@@ -34,7 +36,7 @@ void known_paths_forked(void)
     pause_left = FIRST_PAUSE;
 }
 
-/* ---- the grant. Signals are held. ---- */
+/* ---- the grants. Signals are held. ---- */
 
 static bool has_grant(void)
 {
@@ -46,9 +48,10 @@ __attribute__((noinline)) static bool ask_for_grant(void)
     struct known_changes given;
     uint32_t bytes;
     libc_standing_subject = 0;
-    if (images_known_paths(shoal_root(), DEADLINE_NEVER, &table.at, &table.buckets, &table.inode_base, &table.user,
-                           &given, sizeof given, &bytes) ||
-        bytes != sizeof given || !table.buckets) {
+    table.root = HANDLE_NONE;
+    if (images_table(shoal_root(), DEADLINE_NEVER, &table.grant.ticket, &table.grant.buckets, &table.inode_base, &given,
+                     sizeof given, &bytes) ||
+        bytes != sizeof given) {
         __atomic_store_n(&pause_left, REFUSAL_PAUSE, __ATOMIC_RELAXED);
         return false;
     }
@@ -56,6 +59,7 @@ __attribute__((noinline)) static bool ask_for_grant(void)
         if (given.words[i])
             __atomic_or_fetch(&changes.words[i], given.words[i], __ATOMIC_RELAXED);
     libc_standing_subject = STANDING_FOR_ROOT | shoal_root();
+    table.root = shoal_root();
     return true;
 }
 
@@ -75,16 +79,12 @@ static bool copy_from_image(uint64_t at, void *to, uint32_t count)
 /* E_NOT_FOUND: the table lacks it. E_NOT_SUPPORTED: it does not apply. */
 static err_t copy_entry(const char *path, size_t length, struct known_path *entry_out)
 {
-    struct known_bucket bucket;
-    const struct known_key key = shoal_known_key(path, length, table.user);
-    const err_t err = libc_copy_granted(table.at + key.low % table.buckets * sizeof bucket, &bucket, sizeof bucket);
+    struct lookup_entry entry;
+    const err_t err = libc_table_find(table.grant, path, length, &entry);
     if (err)
         return err;
-    const struct known_path *entry = known_bucket_find(&bucket, key, table.user);
-    if (!entry)
-        return E_NOT_FOUND;
-    *entry_out = *entry;
-    return known_path_applies(entry, &changes) ? E_OK : E_NOT_SUPPORTED;
+    *entry_out = entry.found;
+    return known_path_applies(entry_out, &changes) ? E_OK : E_NOT_SUPPORTED;
 }
 
 static bool is_pausing(void)
@@ -113,7 +113,7 @@ static err_t look_up(const char *path, struct known_path *entry_out)
     if (length > KNOWN_PATH_BYTES)
         return E_NOT_SUPPORTED;
     err_t err = E_BAD_HANDLE;
-    if (has_grant())
+    if (table.root == shoal_root())
         err = copy_entry(path, length, entry_out);
     if (err == E_BAD_HANDLE && ask_for_grant())
         err = copy_entry(path, length, entry_out);

@@ -29,6 +29,7 @@
 #include <string.h>
 
 #include "files/files.h"
+#include "lookups.h"
 #include "net.h"
 #include "volumes.h"
 
@@ -240,6 +241,7 @@ void shoal_mounts_forget(void)
     os_handle_close(local_names);
     data_server = local_names = HANDLE_NONE;
     net_forget();
+    libc_tables_forget();
     mount_forget_top();
     cwd_forget();
 }

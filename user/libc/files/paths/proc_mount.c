@@ -78,7 +78,7 @@ static err_t request_reopen(handle_t server, const struct start *s, void *contex
         SEND_REQUEST(directory_reopen, server, s->ids, &out,
                      .flags = o->flags & ~(uint32_t)(OPEN_CREATE | OPEN_EXCLUSIVE), .opened = s->directory);
     if (!err)
-        *o = (struct opening){o->flags, o->mode, out.kind, out.file, out.bytes};
+        *o = (struct opening){o->flags, o->mode, out.kind, out.file, out.bytes, NULL};
     return err;
 }
 

@@ -6,6 +6,7 @@
 #include <idl/directory_codec.h>
 #include <idl/file.h>
 #include <idl/file_codec.h>
+#include <idl/lookups.h>
 #include <idl/names.h>
 #include <idl/names_codec.h>
 #include <os/syscall.h>
@@ -13,6 +14,7 @@
 #include <sys/stat.h>
 
 #include "known_paths.h"
+#include "lookups.h"
 #include "request_ids.h"
 
 #define PATH_OF(s)    TEXT_FIELD(path, (s)->path)
@@ -106,17 +108,37 @@ static uint32_t mode_to_send(const struct start *s, uint32_t mode)
     return s->mount >= NET_FIRST ? mode : mode & 07777;
 }
 
+/* As names.open, an absolute path follows no final link. */
+static err_t send_open_to_borrow(handle_t server, const struct start *s, struct opening *o)
+{
+    struct file_loan *loan = o->loan;
+    TRY(lookups_open(server, DEADLINE_NEVER, s->directory && s->follow, s->path, s->directory, &o->handle, &o->kind,
+                     &o->bytes, &loan->ticket, &loan->attributes, sizeof loan->attributes, NULL));
+    if (o->kind == FILE_SYMLINK && s->follow) {
+        os_handle_close(o->handle);
+        o->handle = HANDLE_NONE;
+        return E_SYMLINK;
+    }
+    loan->is_offered = o->kind == FILE_REGULAR;
+    return E_OK;
+}
+
 static err_t send_open(handle_t server, const struct start *s, struct opening *o)
 {
     struct directory_open_at_out at;
     struct names_open_out named;
     err_t err;
     o->handle = HANDLE_NONE;
+    if (o->loan && mount_is_shared(s->mount) && !s->ids) {
+        err = send_open_to_borrow(server, s, o);
+        if (err != E_BAD_SYSCALL)
+            return err;
+    }
     if (s->directory) {
         err = SEND_REQUEST(directory_open_at, server, s->ids, &at, .flags = o->flags, .mode = mode_to_send(s, o->mode),
                            .follow = s->follow, PATH_AT_OF(s));
         if (!err)
-            *o = (struct opening){o->flags, o->mode, at.kind, at.file, at.bytes};
+            *o = (struct opening){o->flags, o->mode, at.kind, at.file, at.bytes, NULL};
         return err;
     }
     err = SEND_REQUEST(names_open, server, s->ids, &named, .flags = o->flags, .mode = mode_to_send(s, o->mode),
@@ -127,7 +149,7 @@ static err_t send_open(handle_t server, const struct start *s, struct opening *o
         os_handle_close(named.file);
         return E_SYMLINK;
     }
-    *o = (struct opening){o->flags, o->mode, named.kind, named.file, named.bytes};
+    *o = (struct opening){o->flags, o->mode, named.kind, named.file, named.bytes, NULL};
     return E_OK;
 }
 
@@ -184,7 +206,10 @@ err_t path_send_attributes(handle_t server, const struct start *s, void *context
         if (!err)
             take_attributes(a, at.attributes, at.attributes_length);
     } else {
-        err = libc_known_attributes(s, a);
+        if (mount_is_shared(s->mount))
+            err = libc_shared_attributes(server, s, a);
+        else
+            err = libc_known_attributes(s, a);
         if (err == E_NOT_SUPPORTED) {
             err = SEND_REQUEST(names_attributes, server, s->ids, &named, PATH_OF(s));
             if (!err)

@@ -148,6 +148,7 @@ struct opening {
     uint32_t flags, mode, kind;
     handle_t handle;
     uint64_t bytes;
+    struct file_loan *loan; /* not NULL: the file is only to be read, and may be lent */
 };
 
 struct making {

@@ -31,6 +31,7 @@ struct opener {
     bool is_limited;                /* it writes for an account or the user role */
     bool is_writer;                 /* it was opened for writing, and not for appending */
     bool has_truncated;             /* the file, by opening it */
+    bool has_grant;                 /* its program reads under a grant where it can; see files/lending */
     bool owes_sync;                 /* a commit has held up one of its writes since its last sync */
 };
 

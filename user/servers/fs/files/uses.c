@@ -1,5 +1,6 @@
 #include "files/uses.h"
 #include "files/accounts/removals.h"
+#include "files/lending/lending.h"
 #include "quorum/broadcast.h"
 
 struct use {
@@ -21,6 +22,7 @@ void uses_add(struct file *file, uint64_t opener, uint32_t user, uint64_t task)
     const struct use use = {opener, task, user};
     if (!use_of(file, opener))
         array_add(&file->uses, SLICE_OF(use));
+    lending_withdraw(file->fs, file->id);
 }
 
 bool uses_is_by(const struct file *file, uint64_t opener, uint32_t user)

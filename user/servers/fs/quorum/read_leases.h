@@ -1,5 +1,6 @@
 /* Read leases: a server uses a cached register without asking, until a replica's node recalls it.
- * quorum/read_leases.c has the rules and the holder, and store/grantor.c the grantor. Only leases_are_enabled blocks.
+ * quorum/read_leases.c has the rules and the holder, and store/grantor.c the grantor. Only leases_are_enabled and
+ * leases_renew_relied block.
  */
 #pragma once
 
@@ -24,6 +25,13 @@ struct held_leases {
     struct array grantors;             /* by node */
     uint64_t written[OWN_WRITE_SLOTS]; /* by id: when this server last sent an accept */
     uint64_t level_due_at;
+    struct array relied; /* struct relied_grantor */
+};
+
+/* What uses leased registers without asking leases_cover each time (rule 10). Neither function blocks. */
+struct lease_users {
+    void (*withdraw)(struct fs *fs, uint64_t id); /* before the register's lease is given up */
+    void (*withdraw_all)(struct fs *fs);
 };
 
 bool leases_are_enabled(struct fs *fs);
@@ -34,3 +42,12 @@ bool leases_cover(struct fs *fs, const struct value *value, struct lease_moment 
 void leases_take(const struct fanout *read, uint32_t agreeing, struct lease_moment asked, struct value *value);
 void leases_give_up(struct fs *fs, uint64_t id); /* just before an accept is sent */
 void leases_serve_recall(struct fs *fs, const struct envelope *recall);
+
+/* The rest is for rule 10. Whether the value is known to be the register's present one, without a message. */
+bool leases_confirm(struct fs *fs, const struct value *value);
+/* For a value that leases_confirm has just accepted. Returns the end of its lease. */
+struct grant_deadline leases_rely_on(struct fs *fs, const struct value *value);
+/* The earliest end of a lifetime among the grantors that are relied on, and how many of those have ended. */
+struct grant_deadline leases_relied_end(struct fs *fs, uint32_t *ended_out);
+void leases_renew_relied(struct fs *fs); /* if one of them stays ended, it ends the reliance */
+void leases_end_reliance(struct fs *fs); /* on all grantors, which withdraws everything */

@@ -5,8 +5,10 @@
 
 #include <abi/recovery.h>
 #include <idl/capture.h>
+#include <idl/direct_read.h>
 #include <idl/file.h>
 #include <idl/fs.h>
+#include <idl/lookups.h>
 #include <idl/names.h>
 #include <idl/quotas.h>
 #include <idl/recovery.h>
@@ -36,6 +38,8 @@ extern struct fs the_fs;
 extern handle_t fs_endpoint;
 extern const struct names_server path_handlers;
 extern const struct file_server file_handlers;
+extern const struct lookups_server lookups_handlers;
+extern const struct direct_read_server direct_read_handlers;
 extern const struct fs_server admin_handlers;
 extern const struct replicas_server replicas_handlers;
 extern const struct snapshots_server snapshot_handlers;
@@ -87,6 +91,10 @@ err_t path_below_mount(const char *absolute, const char **path);
 err_t request_look_up(const struct request *r, const char *absolute, struct inode *inode);
 err_t request_look_up_at(const struct request *r, handle_t directory, const char *path, bool follows,
                          struct inode *inode);
+/* directory.open_at. It tells the badge, unless the file is a named pipe or a socket. `found` is 0, or the regular file
+ * to which the absolute path is known to lead. */
+err_t request_open(struct request *r, const struct directory_open_at_in *in, struct directory_open_at_out *out,
+                   uint64_t found, uint64_t *badge_out);
 
 /* serve_files.c: a badge names an open file, which lives while it has handles or calls. */
 err_t badge_require_room(uint32_t user); /* before an open that may create or truncate the file */

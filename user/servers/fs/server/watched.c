@@ -5,6 +5,7 @@
  *   That happens a scan later, and skips names that this node has changed meanwhile: those have had their events.
  * - Only the task frees an inode, and not while it has holds. */
 #include "files/history/frozen.h"
+#include "files/lending/lending.h"
 #include "files/names/directory.h"
 #include "heal/heal.h"
 #include "server/name_space.h"
@@ -245,6 +246,7 @@ static struct watched *enter(uint64_t inode)
     if (!w) {
         w = allocate(sizeof *w);
         hash_add(&watched_inodes, &w->link, inode);
+        lent_files_recall_all(&the_fs); /* reads under a grant give no events */
     }
     the_fs.observer = &observer;
     return w;

@@ -283,7 +283,8 @@ static err_t dispatch(const void *handlers, struct request *r)
     bool is_open_file = r->badge && !badge_user(r->badge);
     bool serves_both = service->handlers == &capture_handlers || service->handlers == &recovery_handlers ||
                        service->handlers == &quota_handlers;
-    bool on_file = service->handlers == &file_handlers || (serves_both && is_open_file);
+    bool on_file = service->handlers == &file_handlers || service->handlers == &direct_read_handlers ||
+                   (serves_both && is_open_file);
     if (is_open_file && !on_file)
         return E_BAD_SYSCALL;
     begin_work(r->server->context);
@@ -335,7 +336,8 @@ static void worker_task(void *worker)
         RECOVERY_SERVED_BY(&recovery_handlers),  DIRECTORY_SERVED_BY(&directory_handlers),
         SNAPSHOTS_SERVED_BY(&snapshot_handlers), QUOTAS_SERVED_BY(&quota_handlers),
         TRANSFER_SERVED_BY(&transfer_handlers),  INOTIFY_SERVED_BY(&inotify_handlers),
-        SPECIAL_SERVED_BY(&special_handlers),    REPLICAS_SERVED_BY(&replicas_handlers)};
+        SPECIAL_SERVED_BY(&special_handlers),    REPLICAS_SERVED_BY(&replicas_handlers),
+        LOOKUPS_SERVED_BY(&lookups_handlers),    DIRECT_READ_SERVED_BY(&direct_read_handlers)};
     struct worker *w = worker;
     struct service outer[sizeof inner / sizeof *inner];
     struct server server = {.endpoint = fs_endpoint, .services = outer, .closed = on_closed, .context = w};

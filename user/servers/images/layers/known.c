@@ -100,12 +100,23 @@ err_t serve_known_paths(struct request *r, const struct images_known_paths_in *i
     l->known->is_used = true;
     *out = (struct images_known_paths_out){
         .table_at = l->content->table_at,
-        .buckets = l->content->buckets,
+        .buckets = 1,
         .inode_base = layer_inode_number(l, 0),
         .user = l->user,
         .changes = memcpy(worker_of(r)->scratch, &l->known->changes, sizeof l->known->changes),
         .changes_length = sizeof l->known->changes};
     return E_OK;
+}
+
+err_t serve_table(struct request *r, const struct images_table_in *in, struct images_table_out *out)
+{
+    const struct layer *l = layer_of(r);
+    struct images_known_paths_out known;
+    TRY(serve_known_paths(r, &(struct images_known_paths_in){0}, &known));
+    *out = (struct images_table_out){
+        .inode_base = known.inode_base, .changes = known.changes, .changes_length = known.changes_length};
+    out->ticket = content_lend_table(l->content, l->user, r->reply, &out->buckets);
+    return out->ticket ? E_OK : E_NOT_SUPPORTED;
 }
 
 static void add_mark(struct known_path *path, uint32_t mark)
@@ -139,7 +150,7 @@ err_t serve_look_up(struct request *r, const struct images_look_up_in *in, struc
     struct vfs_place p;
     if (in->path[0] != '/')
         return E_INVALID;
-    *path = (struct known_path){.key = shoal_known_key(in->path, in->path_length, l->user), .user = l->user};
+    *path = (struct known_path){.user = l->user};
     *out = (struct images_look_up_out){path, sizeof *path};
     l->known->walk = path;
     const err_t err = vfs_find(&v, &(struct vfs_path){.start = VFS_ROOT, .text = in->path}, &p);
@@ -149,7 +160,9 @@ err_t serve_look_up(struct request *r, const struct images_look_up_in *in, struc
     if (!err)
         describe(path, entry_of(&p.node));
     if (uses_table(l) && known_path_applies(path, &l->known->changes)) {
-        content_add_known(l->content, path);
+        struct lookup_entry entry = {in->path_length, DEADLINE_NEVER, .found = *path};
+        memcpy(entry.path, in->path, in->path_length);
+        content_add_known(l->content, l->user, &entry);
         return err;
     }
     path->mark_count = 0;

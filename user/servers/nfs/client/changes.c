@@ -153,7 +153,7 @@ err_t changes_link(struct node *node, struct name name, const struct identity *w
     LINK3res result;
     const err_t err =
         node_call(name.directory, who, &nfs_LINK, &(LINK3args){handle_of(node), place_of(name)}, &call, &result);
-    node->is_expired = true;
+    node_expire(node);
     (void)settle(name, &result.LINK3res_u.resok.linkdir_wcc, call, err);
     return err == E_EXISTS && rpc_was_repeated(call) && leads_to(name, node, who) ? E_OK : err;
 }
@@ -162,7 +162,7 @@ err_t changes_link(struct node *node, struct name name, const struct identity *w
 
 static void note_loss(struct node *node)
 {
-    node->is_expired = true;
+    node_expire(node);
     if (node_is_directory(node))
         node_mark_removed(node);
     else if (node->attributes.nlink <= 1 && !node->uses)
@@ -192,7 +192,7 @@ err_t changes_rename(struct name from, struct node *node, struct name to, struct
     const uint64_t changes = to.directory->changes + 1;
     const err_t err =
         node_call(to.directory, who, &nfs_RENAME, &(RENAME3args){place_of(from), place_of(to)}, &call, &result);
-    node->is_expired = true;
+    node_expire(node);
     names_forget(from.directory, from.text);
     if (from.directory != to.directory)
         (void)settle(from, &ok->fromdir_wcc, call, err);

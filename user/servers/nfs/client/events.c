@@ -93,6 +93,11 @@ static uint32_t mask_of_kind(const struct node *node)
 }
 
 /* The mode hides nothing from a directory's watch, since only the server knows who may read the file. */
+bool events_are_wanted(const struct node *node)
+{
+    return mask_of(node) || mask_of(node->parent);
+}
+
 void events_of_use(const struct node *node, uint32_t mask)
 {
     struct node *directory = node->orphan || node->is_removed ? NULL : node->parent;

@@ -18,6 +18,8 @@ bool events_want(uint64_t id, uint32_t mask);
 void events_begin_sweep(void);
 void events_end_sweep(void);
 
+/* Whether a use of the file may give an event. */
+bool events_are_wanted(const struct node *node);
 void events_of_use(const struct node *node, uint32_t mask);
 /* The file has no name any more, and nothing uses it. */
 void events_of_end(const struct node *node);

@@ -68,3 +68,7 @@ void host_pages_release(struct pages *p, uint64_t offset);
 
 /* Ends the uses (node_use) of mappings that no longer exist. */
 void host_drop_unmapped(struct node *node);
+
+/* Programs may read a node's attributes, names and pages without a message. This ends that, before any of them changes.
+ * NULL stands for all nodes. */
+void host_withdraw(struct node *node);

@@ -559,6 +559,7 @@ err_t locks_set(struct opened *file, struct vfs_lock lock, bool waits)
     if (lock.type == FILE_UNLOCKED && (!node->locks || !owner_holds_part(node->locks, &wanted.lock)))
         return E_OK;
     TRY(visit(node));
+    host_withdraw(node);
     err_t err;
     if (lock.type == FILE_UNLOCKED)
         err = release(node->locks, &wanted);

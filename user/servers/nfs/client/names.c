@@ -13,7 +13,6 @@
 
 #include "host.h"
 
-#define TRUST_NS       (100 * MILLISECOND)
 #define MISSING_AGE_NS (30 * SECOND)
 #define PRESENT_AGE_NS (300 * SECOND)
 
@@ -71,8 +70,10 @@ static void drop(struct entry *e)
 void names_forget(struct node *directory, const char *name)
 {
     struct entry *e = find(directory, name);
-    if (e)
-        drop(e);
+    if (!e)
+        return;
+    host_withdraw(directory);
+    drop(e);
 }
 
 enum known_name names_peek(const struct node *directory, const char *name)
@@ -102,6 +103,8 @@ void names_place(struct node *node, struct node *directory, const char *name)
     if (!copy)
         return;
     struct node *old_parent = node->parent;
+    if (old_parent) /* the new one may have a watch */
+        host_withdraw(node);
     free(node->name);
     node->name = copy;
     node->parent = node_hold(directory);
@@ -130,7 +133,11 @@ err_t names_append_path(const struct node *node, char *path, size_t capacity)
 void names_note(struct node *directory, const char *name, struct node *node, uint64_t changes)
 {
     const size_t bytes = strlen(name) + 1;
-    names_forget(directory, name);
+    struct entry *old = find(directory, name);
+    if (old && old->node != node)
+        host_withdraw(directory);
+    if (old)
+        drop(old);
     if (node && (directory->changes == changes || !node->parent))
         names_place(node, directory, name);
     struct entry *e = directory->changes == changes ? malloc(sizeof *e + bytes) : NULL;
@@ -183,7 +190,7 @@ err_t names_ask_server(struct node *directory, const char *name, const struct id
 
 err_t names_look_up(struct node *directory, const char *name, const struct identity *who, struct node **node_out)
 {
-    if (find_valid(directory, name) && host_now() - directory->heard_ns >= TRUST_NS)
+    if (find_valid(directory, name) && host_now() - directory->heard_ns >= NAMES_TRUST_NS)
         TRY(node_fetch_attributes(directory, who));
     struct entry *e = find_valid(directory, name);
     if (e) {

@@ -6,6 +6,8 @@
 
 /* ---- names.c ---- */
 
+#define NAMES_TRUST_NS (100 * MILLISECOND) /* see rule 2 */
+
 bool names_start(void);
 /* Both block. E_NO_ENTRY. */
 err_t names_look_up(struct node *directory, const char *name, const struct identity *who, struct node **node_out);

@@ -48,8 +48,21 @@ static bool is_overtaken(const struct node *node, const fattr3 *a, uint64_t numb
 
 static void invalidate(struct node *node)
 {
+    host_withdraw(node);
     node->version++;
     reads_forget(node);
+}
+
+void node_expire(struct node *node)
+{
+    host_withdraw(node);
+    node->is_expired = true;
+}
+
+static void mark_stale(struct node *node)
+{
+    node_expire(node);
+    node->is_stale = true;
 }
 
 void node_distrust(struct node *node)
@@ -61,9 +74,18 @@ void node_distrust(struct node *node)
 void node_set_bytes(struct node *node, uint64_t bytes)
 {
     const bool differs = bytes != node->bytes;
+    if (differs)
+        host_withdraw(node);
     node->bytes = bytes;
     if (differs && node->pages)
         (void)host_pages_resize(node->pages, bytes);
+}
+
+/* Whether `stat` would show the same. */
+static bool looks_same(const fattr3 *a, const fattr3 *b)
+{
+    return has_state(a, b->size, b->mtime, b->ctime) && ns_of(a->atime) == ns_of(b->atime) && a->mode == b->mode &&
+           a->uid == b->uid && a->gid == b->gid && a->nlink == b->nlink && a->used == b->used;
 }
 
 static void store(struct node *node, const fattr3 *a)
@@ -74,6 +96,8 @@ static void store(struct node *node, const fattr3 *a)
         node->trust_ns = a->type == NF3DIR ? DIRECTORY_TRUST_NS : FILE_TRUST_NS;
     else if (now - node->heard_ns >= node->trust_ns)
         node->trust_ns = smaller(2 * node->trust_ns, TRUST_NS_MAX);
+    if (node->references && !looks_same(old, a))
+        host_withdraw(node);
     if (old->mode != a->mode || old->uid != a->uid || old->gid != a->gid)
         memset(node->permissions, 0, sizeof node->permissions);
     node->attributes = *a;
@@ -87,7 +111,7 @@ static void store(struct node *node, const fattr3 *a)
 static void observe(struct node *node, const fattr3 *a, uint64_t number)
 {
     if (!is_same_file(&node->attributes, a)) {
-        node->is_stale = node->is_expired = true;
+        mark_stale(node);
         return;
     }
     if (is_overtaken(node, a, number))
@@ -109,6 +133,7 @@ void node_changed(struct node *node, const wcc_data *change, const struct call *
 {
     const wcc_attr *before = &change->before.pre_op_attr_u.attributes;
     const fattr3 *after = &change->after.post_op_attr_u.attributes;
+    host_withdraw(node);
     node->changes++;
     if (change->after.attributes_follow != TRUE || !is_same_file(&node->attributes, after) ||
         is_overtaken(node, after, call->number)) {
@@ -220,6 +245,7 @@ void node_release(struct node *node)
         struct node *parent = node->parent;
         ASSERT(!node->uses && !node->writes && !node->orphan && !node->locks && list_empty(&node->fetches));
         ASSERT(node->placed_bytes == node->appended_bytes);
+        host_withdraw(node);
         hash_remove(&nodes, &node->by_handle);
         reads_drop_pages(node);
         pthread_cond_destroy(&node->progress);
@@ -260,7 +286,7 @@ static err_t take_status(struct node *node, const struct procedure *procedure, e
     }
     err = error_of_status(*(const nfsstat3 *)result);
     if (err == E_STALE && procedure != &nfs_RENAME && procedure != &nfs_LINK) /* those two name a second node */
-        node->is_stale = node->is_expired = true;
+        mark_stale(node);
     return err;
 }
 
@@ -276,9 +302,14 @@ err_t node_call(struct node *node, const struct identity *who, const struct proc
     return take_status(node, procedure, rpc_call(&the_mount.link, &text, call_out, result_out), result_out);
 }
 
+uint64_t node_fresh_until(const struct node *node)
+{
+    return node->is_expired || node->heard_ns < the_mount.expired_ns ? 0 : node->heard_ns + node->trust_ns;
+}
+
 bool node_is_fresh(const struct node *node)
 {
-    return !node->is_expired && node->heard_ns >= the_mount.expired_ns && host_now() - node->heard_ns < node->trust_ns;
+    return host_now() < node_fresh_until(node);
 }
 
 err_t node_fetch_attributes(struct node *node, const struct identity *who)

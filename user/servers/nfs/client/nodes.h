@@ -34,7 +34,8 @@ struct default_acl {
 struct node {
     struct hash_link by_handle;
     uint32_t references;
-    uint32_t uses; /* open files and mappings */
+    uint32_t uses;    /* open files and mappings */
+    uint32_t writers; /* open files that may write */
     uint32_t handle_bytes;
     char handle[NFS3_FHSIZE];
 
@@ -148,8 +149,11 @@ void node_written(struct node *node, const wcc_data *change, const struct call *
 void node_set_bytes(struct node *node, uint64_t bytes);
 /* Its attributes and contents must be fetched again. */
 void node_distrust(struct node *node);
+/* The same for its attributes alone. */
+void node_expire(struct node *node);
 
 bool node_is_fresh(const struct node *node);
+uint64_t node_fresh_until(const struct node *node); /* 0 if its attributes have expired early */
 /* These three block. */
 err_t node_fetch_attributes(struct node *node, const struct identity *who);
 err_t node_refresh(struct node *node, const struct identity *who); /* unless it is fresh */

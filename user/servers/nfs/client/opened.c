@@ -32,6 +32,10 @@ struct opened *opened_create(struct node *node, const struct client *client, uin
     gate_init(&o->gate);
     list_init(&o->in_batch);
     node_use(node);
+    if (flags & OPEN_WRITE) {
+        node->writers++;
+        host_withdraw(node);
+    }
     hash_insert(&files, &o->by_id, o->id);
     return o;
 }
@@ -61,6 +65,7 @@ void opened_release(struct opened *o)
     if (o->flags & OPEN_WRITE) {
         appends_hurry(o->node);
         writes_hurry(o->node);
+        o->node->writers--;
     }
     list_remove(&o->in_batch);
     client_work_for(caller);
@@ -269,6 +274,11 @@ static struct file_attributes describe_for(const struct node *node, const struct
         has_only_primary_group(client))
         a.group = client->user;
     return a;
+}
+
+struct file_attributes opened_describe(const struct opened *o)
+{
+    return describe_for(o->node, &(struct client){.who = o->who, .user = o->user});
 }
 
 /* The server sets the times of a write when it gets the write. */

@@ -49,6 +49,9 @@ err_t opened_seek(struct opened *o, int64_t offset, uint32_t whence, uint64_t *p
 err_t opened_truncate(struct opened *o, uint64_t bytes);
 err_t opened_sync(struct opened *o);
 
+/* Does not block, and gives the attributes as they are cached. */
+struct file_attributes opened_describe(const struct opened *o);
+
 /* ---- for a node, whether open or not ---- */
 
 err_t file_describe(struct node *node, const struct client *client, struct file_attributes *attributes_out);

@@ -33,6 +33,7 @@ void orphans_wake(void)
 static void end(struct orphan *o)
 {
     ASSERT(o->node->orphan == o);
+    host_withdraw(o->node);
     o->node->orphan = NULL;
     list_remove(&o->in_all);
     node_release(o->node);
@@ -99,6 +100,7 @@ static err_t adopt(struct name name, struct node *node, const struct identity *w
     snprintf(o->name, sizeof o->name, ".nfs%016" PRIx64 "%08" PRIx32, number, (uint32_t)node->attributes.fileid);
     list_append(&orphans, &o->in_all);
     ASSERT(!node->orphan);
+    host_withdraw(node);
     node->orphan = o;
     const struct caller *caller = client_work_for(NULL); /* or the new name might stay forever */
     const err_t err = changes_rename(name, node, name_of(o), NULL, who);

@@ -251,7 +251,7 @@ err_t reads_copy(struct node *node, const struct identity *who, struct reader *r
                  uint32_t bytes, uint32_t *count_out)
 {
     uint32_t done = 0;
-    if (offset != r->next)
+    if (offset != r->next && (offset < r->next || offset > r->ahead_end)) /* a program reads cached pages by itself */
         *r = (struct reader){0};
     else
         r->window =

@@ -226,7 +226,8 @@ static void worker_thread(void *worker)
         FILE_SERVED_BY(&file_handlers),           NAMES_SERVED_BY(&path_handlers),
         DIRECTORY_SERVED_BY(&directory_handlers), DIRECT_READ_SERVED_BY(&direct_read_handlers),
         NET_MOUNTS_SERVED_BY(&mount_handlers),    SPECIAL_SERVED_BY(&special_handlers),
-        CAPTURE_SERVED_BY(&capture_handlers),     INOTIFY_SERVED_BY(&inotify_handlers)};
+        CAPTURE_SERVED_BY(&capture_handlers),     INOTIFY_SERVED_BY(&inotify_handlers),
+        LOOKUPS_SERVED_BY(&lookups_handlers)};
     struct service outer[sizeof inner / sizeof *inner];
     struct server server = {.endpoint = server_endpoint, .services = outer, .closed = on_closed, .context = worker};
     ((struct worker *)worker)->caller = (struct caller){is_waiting, reach_change_path};
@@ -246,6 +247,7 @@ static void on_removed(void)
 {
     client_enter();
     is_removed = true;
+    host_withdraw(NULL);
     mappings_flush();
     (void)writes_commit_all();
     opened_end_all();
@@ -288,6 +290,7 @@ int main(int argc, char **argv)
     client_enter();
     the_record = mount_client_begin(argv[1], on_removed);
     const uint32_t node = configure();
+    lending_start();
     (void)watches_load();               /* those of an earlier client */
     mallopt(M_TRIM_THRESHOLD, 4 << 20); /* the buffers of reads and writes come and go constantly */
     if (os_create(os_budget(), OBJECT_ENDPOINT, 0, 0, 0, &server_endpoint) || !mount_start() ||

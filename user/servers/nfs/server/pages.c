@@ -11,6 +11,7 @@
 #include <pager/fault_loop.h>
 #include <stdlib.h>
 #include <unistd.h>
+#include <vfs/caches.h>
 
 #include "server.h"
 
@@ -28,10 +29,12 @@ struct pages {
     struct reader reader;
     uint64_t version, bytes; /* of a sealed one */
     bool is_sealed;
+    struct list in_lent; /* while it may have timed grants */
 };
 
 static handle_t budget;
 static struct cache_table mappings;
+static struct list lent = LIST_INIT(lent);
 
 /* ---- host.h ---- */
 
@@ -44,6 +47,7 @@ static struct pages *create(struct node *node, bool is_sealed)
     if (!p)
         return NULL;
     *p = (struct pages){.node = node, .version = node->version, .bytes = node->bytes, .is_sealed = is_sealed};
+    list_init(&p->in_lent);
     if (!os_cache_create(budget, bytes, is_sealed ? 0 : MEMORY_FILE, &p->cache.memory))
         return p;
     free(p);
@@ -58,6 +62,7 @@ struct pages *host_pages_create(struct node *node)
 void host_pages_destroy(struct pages *p)
 {
     ASSERT(!p->who);
+    pages_recall(p);
     os_handle_close(p->cache.memory);
     free(p);
 }
@@ -253,6 +258,27 @@ static err_t start_pager(void)
 
 /* ---- direct_read.msg ---- */
 
+uint64_t pages_lend(struct pages *p, handle_t reply, uint64_t until_ns)
+{
+    if (!list_linked(&p->in_lent))
+        list_append(&lent, &p->in_lent);
+    return vfs_cache_lend(p->cache.memory, reply, (struct grant_deadline){.monotonic_ns = until_ns});
+}
+
+void pages_recall(struct pages *p)
+{
+    if (!p || !list_linked(&p->in_lent))
+        return;
+    vfs_cache_recall(p->cache.memory);
+    list_remove(&p->in_lent);
+}
+
+void pages_recall_all(void)
+{
+    while (!list_empty(&lent))
+        pages_recall(container_of(lent.next, struct pages, in_lent));
+}
+
 /* If a page is missing after all, the caller's copy fails, and it reads the same bytes with file.read. */
 static err_t begin_direct_read(struct request *r, const struct direct_read_begin_in *in,
                                struct direct_read_begin_out *out)
@@ -268,7 +294,7 @@ static err_t begin_direct_read(struct request *r, const struct direct_read_begin
     return E_NOT_SUPPORTED;
 }
 
-const struct direct_read_server direct_read_handlers = {.begin = begin_direct_read};
+const struct direct_read_server direct_read_handlers = {.begin = begin_direct_read, .lend = serve_lend};
 
 /* ---- file.memory ---- */
 

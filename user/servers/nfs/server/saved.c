@@ -167,6 +167,7 @@ static err_t on_load(struct request *r, const struct capture_load_in *in, struct
     if (!capture_is_permitted(in->authority))
         return E_NO_RIGHT;
     if (in->what == SAVED_NET_ARRIVAL) {
+        host_withdraw(NULL);
         the_mount.expired_ns = host_now();
         return E_OK;
     }

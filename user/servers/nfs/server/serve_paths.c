@@ -76,6 +76,7 @@ static err_t give_opened(struct request *r, struct node *node, uint32_t flags, h
     struct opened *o = opened_create(node, &walk_of(r)->client, (flags & ~OPEN_PROGRAM) | worker_of(r)->bind);
     if (!o)
         return E_NO_MEMORY;
+    worker_of(r)->file = o;
     if (!(flags & OPEN_NAME_ONLY))
         events_of_use(node, IN_OPEN);
     if (walk_of(r)->has_truncated)
@@ -259,6 +260,7 @@ static err_t on_resume(struct request *r, const struct inotify_resume_in *in, st
 {
     if (r->badge)
         return E_NO_RIGHT;
+    pages_recall_all();
     return watches_load();
 }
 

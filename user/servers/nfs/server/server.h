@@ -5,6 +5,7 @@
 #include <idl/direct_read.h>
 #include <idl/file.h>
 #include <idl/inotify.h>
+#include <idl/lookups.h>
 #include <idl/net_mounts.h>
 #include <idl/special.h>
 #include <mounts/record.h>
@@ -21,7 +22,7 @@ struct worker {
     struct caller caller;
     struct request *request;
     uint64_t deadline;   /* of the request's waits */
-    struct opened *file; /* of a request of file.msg */
+    struct opened *file; /* of a request of file.msg, or the one that a request has just opened */
     struct walk walk;    /* of a request for a path */
     uint32_t bind;       /* OPEN_BIND_BITS and OPEN_TASK_OUTPUT, which it passes on to what it opens */
     _Alignas(8) char scratch[IPC_LENT_MAX];
@@ -60,6 +61,11 @@ bool lock_notes_start(uint32_t node);
 /* cluster_locks.c */
 extern const struct arbiter cluster_arbiter;
 
+/* lending.c */
+extern const struct lookups_server lookups_handlers;
+void lending_start(void);
+err_t serve_lend(struct request *r, const struct direct_read_lend_in *in, struct direct_read_lend_out *out);
+
 /* serve_paths.c, serve_files.c */
 extern const struct names_server path_handlers;
 extern const struct file_server file_handlers;
@@ -95,6 +101,10 @@ extern const struct capture_server capture_handlers;
 /* pages.c */
 extern const struct direct_read_server direct_read_handlers;
 err_t serve_memory(struct request *r, const struct file_memory_in *in, struct file_memory_out *out);
+/* As vfs_cache_lend. */
+uint64_t pages_lend(struct pages *p, handle_t reply, uint64_t until_ns);
+void pages_recall(struct pages *p); /* accepts NULL */
+void pages_recall_all(void);
 /* The serial of the Memory that shared mappings of the file show, or 0. */
 uint64_t mappings_shared_serial(const struct node *node);
 bool mappings_have(uint64_t serial);

@@ -65,5 +65,6 @@ err_t watches_add(struct walk *w, struct node *node, const struct inotify_watch_
     count_call();
     if (!events_want(key.id, mask))
         return E_FULL;
+    pages_recall_all(); /* reads under a grant give no events */
     return inotify_attach(name_space(), DEADLINE_NEVER, mask, in->wanted, key.space, key.id, in->queue, watch_out);
 }

@@ -97,6 +97,8 @@ struct vfs {
 extern bool (*vfs_has_member)(uint32_t group, uint32_t user);
 /* The one for a server whose cluster handle can read GROUP_LIST_KEYS. */
 bool vfs_cluster_has_member(uint32_t group, uint32_t user);
+/* Until when that would answer true without asking again. 0: the user is no member. */
+uint64_t vfs_cluster_member_until(uint32_t group, uint32_t user);
 /* `wanted` is MAY_* of os/owners.h. */
 bool vfs_permits(uint32_t user, const struct vfs_node *node, uint32_t wanted);
 

@@ -157,6 +157,12 @@ err_t view_get_named(struct view *view, uint64_t id, struct inode **inode)
     return err == E_GONE && view->uncached ? E_NO_ENTRY : err;
 }
 
+struct inode *view_next(const struct view *view, const struct inode *inode)
+{
+    struct view_item *next = inode ? ((const struct view_item *)inode)->next : view->items;
+    return next ? &next->inode : NULL;
+}
+
 void view_mark_changed(struct inode *inode)
 {
     ((struct view_item *)inode)->changed = true;

@@ -25,6 +25,8 @@ err_t view_get(struct view *view, uint64_t id, struct inode **inode);
 err_t view_get_in(struct view *view, uint32_t snapshot, uint64_t id, struct inode **inode);
 /* For an id that no entry in the view has given. E_NO_ENTRY: the inode is gone. */
 err_t view_get_named(struct view *view, uint64_t id, struct inode **inode);
+/* Visits the inodes that the attempt has got, from NULL to NULL. */
+struct inode *view_next(const struct view *view, const struct inode *inode);
 void view_mark_changed(struct inode *inode);
 void view_delete(struct inode *inode);
 /* Updates the inode's times after the commit, at most once a second and not atomically. */

@@ -3,6 +3,7 @@
 #include "files/accounts/usage.h"
 #include "files/history/versions.h"
 #include "files/joint/joint.h"
+#include "files/lending/lending.h"
 #include "files/names/touches.h"
 #include "heal/heal.h"
 #include "journal/journal.h"
@@ -32,6 +33,7 @@ static const struct versioning_hooks versioning = {.decode = versions_decode,
                                                    .plan = versions_plan,
                                                    .are_kept = versions_are_kept,
                                                    .await_cut = snapshots_await_cut};
+static const struct lease_users lease_users = {.withdraw = lending_withdraw, .withdraw_all = lending_withdraw_all};
 static const struct journaling journaling = {
     .contents = journal_contents, .watch_space = journal_watch_space, .give_way = journal_give_way};
 static const struct mapping_hooks mapped = {.catch_up = mapping_catch_up,
@@ -65,6 +67,7 @@ static bool may_have_dropped_snapshots(const struct roster *old, const struct ro
 
 static void follow_roster(struct fs *fs, const struct roster *old)
 {
+    leases_end_reliance(fs);
     lease_end_if_unavailable(fs);
     sweep_request(fs, SWEEP_CATCH_UP);
     manager_request_review(fs);
@@ -97,11 +100,13 @@ void fs_create(struct fs *fs)
     CREATE(fs->transactions);
     CREATE(fs->accounts);
     CREATE(fs->space);
+    CREATE(fs->lending);
     CREATE(fs->mappings);
     CREATE(fs->manager);
     CREATE(fs->snapshots);
     list_init(&fs->files->active);
     list_init(&fs->chunks->window);
+    lending_start(fs);
     fs->drives = allocate(DRIVES_MAX * sizeof *fs->drives);
     fs->rpc->serve = dispatch_request;
     fs->volume->create = volume_create;
@@ -109,6 +114,7 @@ void fs_create(struct fs *fs)
     fs->space->read_status = inspect_status;
     fs->upkeep = &upkeep;
     fs->versioning = &versioning;
+    fs->lease_users = &lease_users;
     fs->journaling = &journaling;
     fs->naming = &journal_naming;
     fs->mapped = &mapped;

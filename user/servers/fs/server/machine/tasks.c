@@ -172,6 +172,11 @@ struct host_clocks host_clocks(struct fs *fs)
     return (struct host_clocks){host_now(), os_syscall(SYS_clock, CLOCK_ID_HARDWARE_S, 0, 0, 0, 0, 0).value};
 }
 
+uint64_t host_member_until(uint32_t group, uint32_t user)
+{
+    return vfs_cluster_member_until(group, user);
+}
+
 uint64_t host_calendar_time(void)
 {
     return os_clock(CLOCK_ID_REALTIME_NS);

@@ -1,6 +1,7 @@
 /* file.msg for open files under /data. */
 #include "files/accounts/holdings.h"
 #include "files/contents/allocate.h"
+#include "files/lending/lending.h"
 #include "files/names/directory.h"
 #include "files/xattrs.h"
 #include "server/name_space.h"
@@ -207,6 +208,7 @@ static err_t on_read(struct request *r, const struct file_read_in *in, struct fi
     const uint32_t bytes = (uint32_t)smaller(in->count, FILE_READ_DATA_MAX);
     out->data = request_scratch(r);
     TRY(opener_read(opener_of(r), in->offset, request_scratch(r), bytes, &out->data_length));
+    lent_files_note_read(opener_of(r), in->offset, out->data_length);
     return events_after(E_OK, opener_of(r), out->data_length ? IN_ACCESS : 0);
 }
 
@@ -220,6 +222,7 @@ static err_t on_read_bulk(struct request *r, const struct file_read_bulk_in *in,
     (void)events_after(E_OK, opener_of(r), data.bytes ? IN_ACCESS : 0);
     const err_t err = fill_lent(r, data);
     buffer_drop(chunk);
+    lent_files_note_read(opener_of(r), in->offset, out->count);
     return err;
 }
 

@@ -55,19 +55,30 @@ static err_t give_opened(struct opener *opener, handle_t *file_out)
     return badge_create(opener, file_out);
 }
 
-static err_t on_open(struct request *r, const struct directory_open_at_in *in, struct directory_open_at_out *out)
+err_t request_open(struct request *r, const struct directory_open_at_in *in, struct directory_open_at_out *out,
+                   uint64_t found, uint64_t *badge_out)
 {
     const char *path = in->path;
     struct caller caller;
     struct opener opener;
     TRY(writer_of(r, in->directory, &path, in->follow, &caller));
+    if (found) {
+        caller.start = found;
+        path = "";
+    }
     TRY(bind_open(r, in->directory, &caller, path, in->flags, in->mode, &opener));
     out->kind = opener.file->inode.fields.header.type;
     out->bytes = file_size(opener.file, &opener.file->inode);
     out->file_give = true;
     if ((out->kind == FILE_PIPE || out->kind == FILE_SOCKET) && !(in->flags & OPEN_NAME_ONLY))
         return special_redirect(&opener, out);
+    *badge_out = opener.id;
     return give_opened(&opener, &out->file);
+}
+
+static err_t on_open(struct request *r, const struct directory_open_at_in *in, struct directory_open_at_out *out)
+{
+    return request_open(r, in, out, 0, &(uint64_t){0});
 }
 
 static err_t on_reopen(struct request *r, const struct directory_reopen_in *in, struct directory_reopen_out *out)
