@@ -188,7 +188,7 @@ def against_slurm(tasks: int) -> Iterator[Row]:
     with running("jobs", direct=True, **MACHINE) as cluster:
         sbatch_rate(cluster, 6)
         ours = sbatch_rate(cluster, tasks // 5)
-    yield Row("`sbatch --array` with output files, tasks per second", ours, "ratio at least", 15, theirs, kind=Kind.TIME)
+    yield Row("`sbatch --array` with output files, tasks per second", ours, "ratio at least", 20, theirs, kind=Kind.TIME)
 
 
 def on_new_cluster(part: Callable[[Cluster, int], Iterator[Row]], tasks: int) -> Iterator[Row]:

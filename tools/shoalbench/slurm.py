@@ -12,7 +12,8 @@ LIBRARIES = r"lib(?:hwloc|munge|numa|json-c|yaml|dbus|lz4|pam0g|readline|gcrypt)
 PROGRAMS = ["slurmctld-wlm", "slurmd-wlm", "slurmstepd-wlm", "sbatch", "salloc", "srun", "sinfo", "munged"]
 PLUGINS = "usr/lib/x86_64-linux-gnu/slurm-wlm"
 SOURCES = Path(paths.TOP, "tests/bench/slurm")
-SCRIPT = r"#!/bin/sh\necho element $SLURM_ARRAY_TASK_ID\n"
+# Slurm has 16 slots on each node (slurm.conf), and takes the second line for a comment.
+SCRIPT = r"#!/bin/sh\n#SHOAL --cpu 0.062\necho element $SLURM_ARRAY_TASK_ID\n"
 
 
 def submission(count: int) -> str:
