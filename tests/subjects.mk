@@ -63,6 +63,7 @@ TESTS_BY_PATH += \
   drivers/example/%=hardware,manual \
   drivers/lib/%,drivers/e1000/%,drivers/virtio_net/%,drivers/pvscsi/%=units,hardware,network \
   drivers/%,user/servers/disks/%,user/bin/hw/%,tools/shoalmachines/%=units,hardware \
+  user/bin/nodebench.c=storage \
   net/server/interface/floating.%=units,network,site \
   net/server/checkpoints/%=units,network,moves,members \
   net/server/members/%=units,members,members-mpi,lammps \

@@ -1,5 +1,6 @@
 """Programs look up paths and read files in /data without a message, and never see an earlier state."""
 import queue
+import subprocess
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -8,6 +9,7 @@ from job_cluster import booted
 from limits import HANG_S
 from movable import move_on
 from node_numbers import NUMBER
+from sdk_build import TOP
 
 USER = f"allow status read nodes -- on {NUMBER[1]}"
 
@@ -63,3 +65,14 @@ def test_no_grant_outlasts_its_server(sh):
               "until [ -e /tmp/emptied ]; do sleep 0.1; done; [ -s /data/restart ] || echo empty")
     restart = "read ready; service stop fs > /dev/null; until : > /data/restart; do :; done 2> /dev/null; : > /tmp/emptied; cat"
     assert sh(f"sh -c '{script}' | sh -c '{restart}'") == "empty\n"
+
+
+def test_nodebench_measures_shoal_and_linux_and_leaves_nothing(sh, tmp_path):
+    subprocess.run(["cc", "-O2", "-Wall", "-Werror", TOP / "user/bin/nodebench.c", "-o", tmp_path / "nodebench"], check=True)
+    on_linux = subprocess.check_output([tmp_path / "nodebench", "-n", "3", "-s", "0.05", tmp_path], text=True)
+    for text in (on_linux, sh("mkdir /data/measured; nodebench -n 3 -s 0.05 /data/measured")):
+        rates = [float(rate) for line in text.splitlines()[1:] for rate in line.split()[-3:-1]]
+        assert len(rates) == 12 and min(rates) > 0, text
+    assert "false: the command has failed" in sh("nodebench /data/measured false", status=1)
+    assert "No such file" in sh("nodebench /data/absent", status=1)
+    assert sh("ls /data/measured") == ""
