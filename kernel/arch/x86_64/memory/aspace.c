@@ -107,6 +107,9 @@ void arch_aspace_swap(struct arch_aspace *a, struct arch_aspace *b)
     *b = old_a;
     a->domain = old_a.domain;
     b->domain = old_b.domain;
+    /* A claim belongs to the process, not to its tables. */
+    arch_aspace_claim(a, old_a.claimant);
+    arch_aspace_claim(b, old_b.claimant);
 }
 
 /* The entry of a small or huge page; NULL if a table on the way is missing. *missing_out: how many are. */
