@@ -124,6 +124,35 @@ void region_remove(struct region *r)
     list_remove(&r->node);
 }
 
+/* Sums up the path from `top` down to `r`. Returns whether the widest room under `top` has changed. */
+static bool update_widest(struct region *top, const struct region *r)
+{
+    const uint64_t before = top->widest;
+    if (top == r || update_widest(top->child[r->start > top->start], r))
+        find_widest(top);
+    return top->widest != before;
+}
+
+static void update_room(struct region *r)
+{
+    const uint64_t before = r->room;
+    measure_room(r, r->node.prev);
+    if (r->room != before)
+        update_widest(r->process->region_tree, r);
+}
+
+/* The order stays, and so does the shape of the tree. */
+void region_resize(struct region *r, uint64_t start, uint64_t end)
+{
+    struct region *next = region_next(r);
+    ASSERT(start < end && (!next || end <= next->start));
+    r->start = start;
+    r->end = end;
+    update_room(r);
+    if (next)
+        update_room(next);
+}
+
 /* Only addresses from `first` on count. */
 static const struct region *lowest_with_room(const struct region *r, uint64_t first, uint64_t bytes)
 {

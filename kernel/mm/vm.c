@@ -93,21 +93,13 @@ void region_drop(struct region *r)
     region_free(r);
 }
 
-static void region_place(struct region *r, uint64_t start, uint64_t end)
-{
-    region_remove(r);
-    r->start = start;
-    r->end = end;
-    region_insert(r);
-}
-
 /* Removes the part below `at`, which has no entries. */
 static void region_trim(struct region *r, uint64_t at)
 {
     assert(at <= r->end);
     r->offset += at - r->start;
     if (at < r->end)
-        region_place(r, at, r->end);
+        region_resize(r, at, r->end);
     else
         region_free(r);
 }
@@ -125,7 +117,7 @@ static err_t split(struct process *p, uint64_t at)
         return err;
     upper->start = at;
     upper->offset = r->offset + (at - r->start);
-    region_place(r, r->start, at);
+    region_resize(r, r->start, at);
     link_region(upper);
     return E_OK;
 }
@@ -141,7 +133,7 @@ static void join(struct process *p, uint64_t at)
         return;
     uint64_t end = upper->end;
     region_free(upper);
-    region_place(r, r->start, end);
+    region_resize(r, r->start, end);
 }
 
 static err_t check_not_pinned(struct process *p, uint64_t start, uint64_t end)
@@ -448,7 +440,7 @@ err_t vm_remap(struct process *p, uint64_t address, uint64_t bytes, uint64_t new
     if (new_bytes > bytes && r->memory && !(r->memory->flags & MEMORY_FILE))
         return E_RANGE; /* it may have been given only this part of the Memory */
     if (!fixed && range_ok(address, new_bytes) && range_free(p, address + bytes, address + new_bytes)) {
-        region_place(r, r->start, address + new_bytes);
+        region_resize(r, r->start, address + new_bytes);
         *to = address;
         return E_OK;
     }

@@ -42,9 +42,10 @@ static inline uint32_t age_of(uint64_t slot)
     return slot / SLOT_AGE_UNIT % SLOT_AGES;
 }
 
-/* ---- region_tree.c. A region's addresses change only while it is removed. ---- */
+/* ---- region_tree.c. Only region_resize() changes the addresses of a region in the tree. ---- */
 void region_insert(struct region *r);
 void region_remove(struct region *r);
+void region_resize(struct region *r, uint64_t start, uint64_t end); /* within the room between its neighbours */
 /* Free addresses for `bytes` by the rule of abi/address_space.h, with an unmapped page on both sides; 0: none. */
 uint64_t region_room(const struct process *p, uint64_t hint, uint64_t bytes);
 

@@ -51,15 +51,15 @@ err_t arch_aspace_init(struct arch_aspace *as, uint64_t domain)
     return protection.measures & PROTECT_ISOLATION ? add_user_root(as) : E_OK;
 }
 
-static bool eight_empty(const uint64_t *t)
+static uint64_t bits_of_eight(const uint64_t *t)
 {
-    return !(t[0] | t[1] | t[2] | t[3] | t[4] | t[5] | t[6] | t[7]);
+    return t[0] | t[1] | t[2] | t[3] | t[4] | t[5] | t[6] | t[7];
 }
 
 static bool table_is_empty(const uint64_t *t)
 {
     for (uint32_t i = 0; i < TABLE_ENTRIES; i += 8)
-        if (!eight_empty(&t[i]))
+        if (bits_of_eight(&t[i]))
             return false;
     return true;
 }
@@ -68,7 +68,7 @@ static bool table_is_empty(const uint64_t *t)
 static bool free_tables(uint64_t *t, int level, uint32_t entries)
 {
     for (uint32_t i = 0; i < entries; i++) {
-        while (i % 8 == 0 && i < entries && eight_empty(&t[i]))
+        while (i % 8 == 0 && i < entries && !bits_of_eight(&t[i]))
             i += 8;
         if (i == entries)
             break;
@@ -345,7 +345,7 @@ uint64_t arch_aspace_visit(struct arch_aspace *as, uint64_t address, uint64_t en
                 return address;
         } else if (e) {
             for (uint64_t at = address; at < stop; at += PAGE_BYTES, e++) {
-                while (at % (8 * PAGE_BYTES) == 0 && at + 8 * PAGE_BYTES < stop && eight_empty(e))
+                while (at % (8 * PAGE_BYTES) == 0 && at + 8 * PAGE_BYTES < stop && !(bits_of_eight(e) & wanted))
                     at += 8 * PAGE_BYTES, e += 8;
                 if ((*e & wanted) && !visit_entry(e, at, visit, context))
                     return at;
