@@ -76,6 +76,7 @@ def net(bench: "Bench") -> list[Row]:
           contextlib.closing(GaneshaServer(machines.work)) as server):
         cluster.wait_shell(1, LIMIT_S)
         cluster.wait_quorum([1], LIMIT_S)
+        (server.folder / "open").chmod(0o777)
         server.plug_into(cluster)
         server.start()
         images.add_image(cluster, "python", images.debian_image())
