@@ -76,6 +76,9 @@ SELECTIONS = {
         ("size/full", "Small scratch file: cores", "Writing a small scratch file"),
         ("size/full", "Starting a process: cores", "Starting a process"),
         ("size/full", "stat in /data: cores", "`stat` in `/data`"),
+        ("size/full", "Python with numpy in /data: cores", "Python with numpy from `/data`"),
+        ("size/net", "Python with numpy in /net: cores", "Python with numpy from `/net`"),
+        ("size/build", "A source file of a parallel build in /data: cores", "A parallel build in `/data`"),
     ],
     "scale": [
         ("scale/1000-nodes", "A new cluster forms, s", "A new cluster of 1,000 nodes forms, s"),
