@@ -1,5 +1,6 @@
 #include "host_machine.h"
 
+#include <arch/x86_64/cpu/features.h>
 #include <arch/x86_64/cpu/machine.h>
 #include <arch/x86_64/cpu/protection.h>
 #include <arch/x86_64/memory/flush.h>
@@ -31,6 +32,7 @@ struct machine_cpu machine_cpus[CPUS_MAX];
 uint32_t machine_cpu_count = HOST_CPUS;
 struct topology topology = {.numa_nodes = 2, .numa_node_of[HOST_CPUS - 1] = 1};
 struct protection_info protection;
+struct features features;
 struct list system_log_watches = LIST_INIT(system_log_watches);
 
 static bool interrupted[HOST_CPUS];

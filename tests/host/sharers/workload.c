@@ -1,10 +1,12 @@
 /* Threads pass turns around in rings, through futexes, so a lost wake-up stops their ring for good. Meanwhile they
  * fault in pages of one process, and take the kernel lock to free pages, disturb each other and check the counts. */
 #include <abi/syscall.h>
+#include <arch/x86_64/cpu/features.h>
 #include <kernel/lock.h>
 #include <kernel/mm.h>
 #include <kernel/syscall.h>
 #include <mm/vm_local.h>
+#include <string.h>
 #include <test/check.h>
 
 #include "host_machine.h"
@@ -108,8 +110,9 @@ void user_step(struct thread *t)
     }
 }
 
-int main(void)
+int main(int count, char **words)
 {
+    features.is_pausable = count > 1 && strcmp(words[1], "pausable") == 0; /* its kernel lock has no queue */
     printf("started\n");
     fflush(stdout);
     machine_boot();
