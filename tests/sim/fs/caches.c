@@ -27,9 +27,9 @@ static struct cache *cache_of(handle_t handle)
 
 static struct page *page_at(const struct cache *c, uint64_t offset)
 {
-    for (struct page *page = c->pages; page < c->pages + c->page_count; page++)
-        if (offset - page->offset < PAGE_BYTES)
-            return page;
+    for (size_t i = 0; i < c->page_count; i++)
+        if (offset - c->pages[i].offset < PAGE_BYTES)
+            return &c->pages[i];
     return NULL;
 }
 
