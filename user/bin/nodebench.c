@@ -171,8 +171,9 @@ static double measure(const struct operation *operation, long tasks)
     for (; read(results[0], &rate, sizeof rate) == sizeof rate; finished++)
         sum += rate;
     close(results[0]);
-    while (wait(NULL) > 0)
-        continue;
+    for (int status; wait(&status) > 0;)
+        if (WIFSIGNALED(status))
+            fprintf(stderr, "nodebench: %s: signal %d ended a task\n", operation->name, WTERMSIG(status));
     return finished == tasks ? sum : -1;
 }
 

@@ -58,6 +58,7 @@ static err_t note_step(const struct vfs *v, const struct vfs_step *asked, struct
     TRY(view_get(w->nodes.view, asked->directory->id, &step.inode));
     TRY(directory_find(w->nodes.view, step.inode, name, &slot));
     step.shard = slot.shard;
+    ASSERT(name.bytes <= sizeof step.name); /* directory_find() refuses longer ones */
     memcpy(step.name, name.at, name.bytes);
     array_add(&w->steps, SLICE_OF(step));
     return w->back_end->lookup(v, asked, node_out);
@@ -171,6 +172,7 @@ static void tend_task(struct fs *fs, void *argument)
     const uint32_t user = (uint32_t)(uintptr_t)argument;
     uint64_t id;
     uint32_t ended;
+    ASSERT(fs->lending->is_tending);
     for (uint32_t rounds = 0; rounds < SETTLINGS_MAX && lookups_next_doubt(&fs->lending->lookups, user, &id);
          rounds++) {
         if (!register_is_claimed(fs, id))
