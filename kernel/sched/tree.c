@@ -87,13 +87,15 @@ uint64_t tree_cpu_ns(struct budget *top)
     return ns;
 }
 
-/* A token bucket, sampled when the credit could be used up or the debt is paid. Context switches pay nothing for it. */
+/* A token bucket, sampled when the credit could be used up or the debt is paid. Context switches pay nothing for it.
+ * A tree that sleeps is sampled ever less often, down to once in BURST_NS. What it overdraws meanwhile is a debt. */
 static void sample_cpu(struct timer *timer)
 {
     struct budget *b = container_of(timer, struct budget, cpu_timer);
     uint64_t now = time_now_ns(), used = tree_cpu_ns(b);
     int64_t most = BURST_NS / MILLIS * b->cpu_millis;
     b->credit_ns += (int64_t)((now - b->sampled_ns) / MILLIS * b->cpu_millis) - (int64_t)(used - b->sampled_cpu_ns);
+    int64_t slept = used == b->sampled_cpu_ns ? (int64_t)(now - b->sampled_ns) : 0;
     if (b->credit_ns >= most)
         b->credit_ns = most;
     b->sampled_ns = now;
@@ -102,6 +104,8 @@ static void sample_cpu(struct timer *timer)
     if (!b->cpu_millis) /* a pause has ended */
         return;
     int64_t wait = b->credit_ns < 0 ? -b->credit_ns / b->cpu_millis * MILLIS : b->credit_ns / cpu_count();
+    if (b->credit_ns == most && 2 * slept > wait)
+        wait = 2 * slept < BURST_NS ? 2 * slept : BURST_NS;
     timer_arm(timer, now + (uint64_t)(wait + SAMPLE_MIN_NS), sample_cpu);
 }
 
