@@ -49,6 +49,8 @@ void mail_read(uint32_t cpu)
 void mail_settle(void)
 {
     static uint8_t cpus[CPUS_MAX];
+    if (!marks_any(&mailed))
+        return;
     for (uint32_t i = marks_take(&mailed, cpus); i > 0; i--)
         mail_read(cpus[i - 1]);
 }
