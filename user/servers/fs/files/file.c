@@ -54,11 +54,12 @@ struct file *file_acquire(struct fs *fs, const struct inode *inode)
 {
     struct file *file = file_find(fs, inode->value->id);
     if (!file) {
-        file = allocate(sizeof *file);
-        *file = (struct file){.fs = fs, .id = inode->value->id, .inode = *inode};
+        file = host_resize(NULL, sizeof *file);
+        *file = (struct file){.fs = fs, .id = inode->value->id, .inode = *inode, .refs = 1};
         value_hold(inode->value);
         list_init(&file->activity);
         hash_add(&fs->files->open, &file->link, file->id);
+        return file;
     }
     file->refs++;
     mutex_lock(&file->mutex);

@@ -46,6 +46,16 @@ void rpc_reply(struct fs *fs, struct envelope *request, err_t err, struct buffer
     rpc_send(fs, request);
 }
 
+struct placement rpc_place(struct fs *fs, uint64_t object)
+{
+    const struct roster *roster = fs->roster;
+    struct recent_placement *recent = &fs->rpc->placed[object % RECENT_PLACEMENTS];
+    if (!recent->placement.count || recent->object != object || recent->volume != roster->volume ||
+        recent->placement.epoch != roster->epoch)
+        *recent = (struct recent_placement){roster->volume, object, roster_place(roster, object)};
+    return recent->placement;
+}
+
 uint64_t rpc_patience(struct fs *fs, uint32_t node)
 {
     return smaller(larger(2 * fs_peer(fs, node)->round_trip, HEDGE_DELAY), RPC_PATIENCE / 2);
@@ -63,7 +73,7 @@ static uint64_t peak_of(struct fs *fs, uint32_t node)
 /* The greatest measure of all replicas but one. */
 static uint64_t of_quorum(struct fs *fs, uint64_t id, uint64_t (*measure)(struct fs *, uint32_t))
 {
-    const struct placement placement = roster_place(fs->roster, id);
+    const struct placement placement = rpc_place(fs, id);
     uint64_t greatest = 0, second = 0;
     for (uint32_t i = 0; i < placement.count; i++) {
         const uint64_t value = measure(fs, placement.replicas[i].node);

@@ -53,12 +53,20 @@ struct peer {
     uint64_t crowding_told_at;
 };
 
+#define RECENT_PLACEMENTS 16u
+
+struct recent_placement {
+    uint64_t volume, object;
+    struct placement placement;
+};
+
 struct rpc {
     struct call *pending;
     struct node_set suspects;    /* slow or failing, so asked last */
     struct array suspect_stores; /* the same by id */
     bool missed_write;           /* a replica may lack something */
     struct node_set missed_deletes;
+    struct recent_placement placed[RECENT_PLACEMENTS];
     struct array peers;                                     /* see fs_peer */
     void (*serve)(struct fs *fs, struct envelope *request); /* takes it, and does not block */
 };
@@ -76,6 +84,9 @@ void rpc_peer_failed(struct fs *fs, uint32_t node);
 /* Whether its node or its disk was slow or failed. */
 bool rpc_is_suspect(const struct fs *fs, const struct member *member);
 void rpc_set_suspect(struct fs *fs, uint64_t store, bool is_suspect);
+
+/* As roster_place in the server's roster. One operation asks many times, so recent answers are kept. */
+struct placement rpc_place(struct fs *fs, uint64_t object);
 
 /* How long a request that waits for nobody else may take, before it is worth going on without that node. */
 uint64_t rpc_patience(struct fs *fs, uint32_t node);

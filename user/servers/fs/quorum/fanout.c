@@ -4,7 +4,7 @@
 void fanout_begin(struct fanout *f, struct fs *fs, enum rpc_op op, uint64_t object, struct buffer *body)
 {
     *f = (struct fanout){.fs = fs,
-                         .placement = roster_place(fs->roster, object),
+                         .placement = rpc_place(fs, object),
                          .header = {.op = (uint8_t)op, .epoch = fs->roster->epoch, .object = object},
                          .body = body,
                          .started = host_now()};

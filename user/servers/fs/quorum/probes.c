@@ -83,7 +83,7 @@ enum verdict probes_await(struct fs *fs, struct call *call, uint64_t id)
 
 static bool reaches_majority(struct fs *fs, uint64_t id)
 {
-    const struct placement placement = roster_place(fs->roster, id);
+    const struct placement placement = rpc_place(fs, id);
     uint32_t heard = 0;
     for (uint32_t i = 0; i < placement.count; i++) {
         if (rpc_is_silent(fs, placement.replicas[i].node))

@@ -90,7 +90,7 @@ bool queues_await_front(struct fs *fs, struct queue_places *places, uint64_t id)
     leave_from(fs, places, id);
     if (ids_contain(array_slice(&fs->queues->fronts), id) || !fs_has_level(fs, LEVEL_MANY_NODES))
         return false;
-    const struct placement placement = roster_place(fs->roster, id);
+    const struct placement placement = rpc_place(fs, id);
     if (!places->since)
         places->since = host_now();
     for (uint32_t i = 0; i < placement.count; i++) {

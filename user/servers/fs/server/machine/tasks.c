@@ -136,7 +136,11 @@ void *host_resize(void *memory, size_t bytes)
         free(memory);
         return NULL;
     }
-    void *resized = realloc(memory, bytes);
+    void *resized;
+    if (memory)
+        resized = realloc(memory, bytes);
+    else
+        resized = malloc(bytes); /* realloc would take the heap's lock twice */
     if (!resized)
         out_of_memory();
     return resized;
