@@ -20,10 +20,9 @@
 
 #include "direct.h"
 
-#define WORDS        (PAGE_BYTES / sizeof(uint64_t))
-#define PARTS_MAX    8u    /* a periodic checkpoint verifies one of so many parts of the pages that it takes over */
-#define PART_PAGES   2048u /* at least */
-#define STRIPE_PAGES 256u
+#define WORDS      (PAGE_BYTES / sizeof(uint64_t))
+#define PARTS_MAX  8u    /* a periodic checkpoint verifies one of so many parts of the pages that it takes over */
+#define PART_PAGES 2048u /* at least */
 
 static uint64_t key[WORDS];
 
@@ -81,14 +80,15 @@ static const struct page *next_page(struct walk *w, uint64_t owner)
     return w->next++;
 }
 
-/* Reads back one of `parts` parts of what the base has in one file. Successive checkpoints take turns. */
-static bool is_intact(uint32_t pack, uint64_t parts)
+/* Reads back one of `parts` parts of what the base has in one file of that many slots. Successive checkpoints take
+ * turns. A part is contiguous, so that what the file server reads ahead is used. */
+static bool is_intact(uint32_t pack, uint64_t slots, uint64_t parts)
 {
     static struct map seen;
     struct walk w = {0};
     map_clear(&seen);
     for (const struct page *p = next_page(&w, ANY_OWNER); p; p = next_page(&w, ANY_OWNER)) {
-        if (p->pack != pack || (p->slot / STRIPE_PAGES + pack) % parts != mover.number % parts ||
+        if (p->pack != pack || (p->slot * parts / slots + pack) % parts != mover.number % parts ||
             map_get(&seen, p->slot, 0))
             continue;
         const void *bytes = pack_peek(pack, p->slot);
@@ -120,7 +120,7 @@ static void adopt_packs(uint64_t packs_out[CHECKPOINT_PACKS])
     }
     for (uint32_t i = 0; i < mover.header.pack_count && own_pack < CHECKPOINT_PACKS - 1; i++) {
         const uint64_t slots = live[i] ? pack_slots(mover.header.packs[i]) : 0;
-        if (!slots || 4 * live[i] < slots || !is_intact(i, parts_for(total)))
+        if (!slots || 4 * live[i] < slots || !is_intact(i, slots, parts_for(total)))
             continue;
         packs_out[own_pack] = mover.header.packs[i];
         numbers[i] = ++own_pack;
