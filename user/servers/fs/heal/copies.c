@@ -228,7 +228,7 @@ void copies_repair(struct sweep *s, struct slice listed)
     struct array batch = {0};
     EACH (const struct listed, object, listed) {
         struct copies c = {.chunk = &object->head.chunk,
-                           .config = roster_place(s->fs->roster, object->id).config,
+                           .config = rpc_place(s->fs, object->id).config,
                            .own = sweep_own_replica(s, object->id),
                            .leads = sweep_leads(s, object->id)};
         c.is_surplus = is_surplus(s, &c);

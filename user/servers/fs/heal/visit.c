@@ -59,7 +59,7 @@ err_t sweep_ask(const struct sweep *s, enum rpc_op op, uint64_t object, struct s
 
 uint32_t sweep_own_replica(const struct sweep *s, uint64_t id)
 {
-    struct placement placement = roster_place(s->fs->roster, id);
+    struct placement placement = rpc_place(s->fs, id);
     for (uint32_t i = 0; i < placement.count; i++)
         if (placement.replicas[i].store == s->store)
             return 1u << i;
@@ -68,7 +68,7 @@ uint32_t sweep_own_replica(const struct sweep *s, uint64_t id)
 
 bool sweep_leads(const struct sweep *s, uint64_t id)
 {
-    const struct paxos_config config = roster_place(s->fs->roster, id).config;
+    const struct paxos_config config = rpc_place(s->fs, id).config;
     const uint32_t staying = config.current & config.target, candidates = staying ? staying : config.current;
     return sweep_own_replica(s, id) == (candidates & -candidates);
 }
@@ -167,7 +167,7 @@ static void compare(struct sweep *s, enum table table, struct slice listed, stru
 {
     struct event answered = {0};
     EACH (const struct listed, object, listed) {
-        struct placement placement = roster_place(s->fs->roster, object->id);
+        struct placement placement = rpc_place(s->fs, object->id);
         struct compared item = {.id = object->id};
         if (table == TABLE_REGISTERS)
             item.accepted = object->head.acceptor.accepted;
@@ -214,7 +214,7 @@ void visit_differing(struct sweep *s, enum table table, struct slice listed)
     EACH (const struct listed, object, listed) {
         if (s->fs->roster->epoch != s->epoch)
             break;
-        struct placement placement = roster_place(s->fs->roster, object->id);
+        struct placement placement = rpc_place(s->fs, object->id);
         uint32_t silent, same = take_answers(s, &comparisons, &placement, &silent);
         bool stays = placement.config.current == placement.config.target && sweep_own_replica(s, object->id);
         if (!stays || (same | silent) != placement.config.target || !paxos_is_quorum(placement.config, same))
