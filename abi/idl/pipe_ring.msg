@@ -14,3 +14,7 @@ op attach 2 "After a read or write with this ticket has failed with E_BUSY: the 
 op read_ahead 3 "A private read end for a process that reads ahead. If it closes after a read_bulk that gave bytes, with no later read_bulk or unread, the pipe's next read fails with E_IO"
   out handle end
   fail E_NOT_SUPPORTED, E_FULL
+
+op expect_more 4 "At a write end. While this is set, a read at the end of the input fails with E_IO, so a writer that is lost does not seem to have finished"
+  in  bool is_expected
+  fail E_NOT_SUPPORTED

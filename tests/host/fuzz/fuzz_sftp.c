@@ -35,6 +35,7 @@ int ssh_channel_write(ssh_channel channel, const void *data, uint32_t bytes)
 
 // clang-format off
 int ssh_channel_write_stderr(ssh_channel channel, const void *data, uint32_t bytes) { return (int)bytes; }
+void sftp_flow_explain(ssh_channel ssh, const char *text) { }
 int ssh_channel_is_eof(ssh_channel channel) { return !client.left; }
 void ssh_log_hexdump(const char *title, const unsigned char *data, size_t bytes);
 void ssh_log_hexdump(const char *title, const unsigned char *data, size_t bytes) {}

@@ -1,4 +1,5 @@
 """The algorithms of SSH and TLS, as clients negotiate them, and the keys and certificates that the servers accept and issue."""
+import asyncio
 import hashlib
 import random
 import re
@@ -7,6 +8,7 @@ import subprocess
 from collections.abc import Iterator
 from pathlib import Path
 
+import asyncssh
 import pytest
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import ec
@@ -94,7 +96,7 @@ def test_a_fido_key_needs_its_touch(cluster: Cluster, tmp_path: Path, kind: str)
                 assert ok(done) == "in\n"
             else:
                 assert done.returncode == 255 and b"Permission denied" in done.stderr
-    assert re.search(f"refused the FIDO key of fido-{kind} from .*: it was not touched", shell(cluster, "log ssh"))
+    assert re.search(f"refused the key of fido-{kind} from .*: it was not touched", shell(cluster, "log ssh"))
 
 
 def test_tls_prefers_the_hybrid_group(cluster: Cluster, tmp_path: Path) -> None:
@@ -150,3 +152,22 @@ def test_the_same_keys_give_the_certificate_of_earlier_releases(cluster: Cluster
         shell(cluster, "access set-names shoal.example.org 192.0.2.7")  # makes the server issue it again
         digest = hashlib.sha256(served_certificate(cluster)).hexdigest()
         assert digest == "b0fd64f172da63fac77ad9b84b33e2caf41dc0e23c8e5f93a49748929b431cc0"
+
+
+def test_a_short_rsa_key_gets_a_warning_and_sha_1_is_refused(cluster: Cluster, tmp_path: Path) -> None:
+    user = Visitor(cluster, tmp_path)
+    ok(run("ssh-keygen", "-t", "rsa", "-b", 2040, "-N", "", "-f", tmp_path / "key", stdin=b"y\n"))
+    assert b"fewer than 2048 bits" in cluster.ssh(1, "access add-key short", (tmp_path / "key.pub").read_bytes()).stderr
+    login = run("ssh", "-oLogLevel=INFO", *user.ssh[1:], "echo in")
+    assert ok(login) == "in\n" and b"fewer than 2048 bits" in login.stderr
+    pair = asyncssh.load_keypairs([str(tmp_path / "key")])[0]
+    sign_with = pair.set_sig_algorithm
+    pair.set_sig_algorithm = lambda offered: sign_with(b"ssh-rsa")
+
+    async def log_in() -> None:
+        await asyncssh.connect("127.0.0.1", cluster.forward(1, 22), client_keys=[pair], known_hosts=None, agent_path=None,
+                               config=None)
+
+    with pytest.raises(asyncssh.PermissionDenied):
+        asyncio.run(log_in())
+    assert "signed with SHA-1" in shell(cluster, "log ssh")

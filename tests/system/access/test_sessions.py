@@ -77,9 +77,25 @@ def test_output_through_filter(alice):
     assert (done.returncode, done.stdout) == (3, b"result\n")
 
 
-def test_command_returns_while_its_server_holds_the_output(alice):
-    ok(alice(f"kill {ok(alice('sleep 9999 & echo $!'))}"))
-    ok(alice("while echo serving; do sleep 0.5; done &"))
+def test_session_lasts_while_a_background_program_holds_its_output(alice):
+    ok(alice("mkfifo /tmp/go"))
+    with start(alice, "(read word </tmp/go; echo $word) & echo $$") as session:
+        command = int(session.stdout.readline())
+        ok(alice(f"while kill -0 {command} 2>&-; do sleep 0.1; done; sleep 6; echo late >/tmp/go"))
+        assert session.stdout.read() == b"late\n"
+    assert session.returncode == 0
+
+
+def test_command_returns_if_its_server_has_another_output(alice):
+    ok(alice(f"kill {ok(alice('sleep 9999 >/dev/null 2>&1 & echo $!'))}"))
+
+
+def test_lost_connection_is_no_end_of_input(cluster, alice):
+    with start(alice, "(trap '' HUP; echo ready; cat >part; echo $? >status) 2>&-; exit") as upload:
+        assert upload.stdout.readline() == b"ready\n"
+        upload.kill()
+    cluster.wait_until(lambda: "cat" not in shell(cluster, "ps").split(), "the reader ends", HANG_S)
+    cluster.wait_until(lambda: cluster.exec(1, "cat /data/home/alice/status").text == "1\n", "the reader fails", HANG_S)
 
 
 def test_lost_connection_hangs_up(cluster, alice):

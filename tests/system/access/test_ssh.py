@@ -1,13 +1,16 @@
 """SSH, scp and sftp with the stock OpenSSH clients, and the runner's commands that use them."""
+import contextlib
 import json
 import os
 import random
 import select
 import signal
 import socket
+import struct
 import subprocess
 import termios
 
+import asyncssh
 import pytest
 
 from access_clients import HANG_S, Api, Visitor, ok, run, runner, shell
@@ -344,3 +347,39 @@ def test_a_slow_reader_holds_back_its_client_after_one_window(user):
         await connection.run("echo >gate", check=True)
         assert int(await process.stdout.readline()) == read
         assert await count_accepted() < read + window + (256 << 10)
+
+
+def test_stalled_sftp_channels_hold_up_no_other(user):
+    """One client reads none of its replies, and another has sent half a request."""
+    def packet(kind, body):
+        return struct.pack(">IB", len(body) + 1, kind) + body
+
+    ok(user("head -c 300000 /dev/zero >/tmp/zeros"))
+
+    @connected(user)
+    async def _(connection):
+        download, upload = [await connection.create_process(subsystem="sftp", encoding=None, window=1 << 16) for _ in range(2)]
+        download.channel.pause_reading()
+        start, opening = packet(1, struct.pack(">I", 3)), packet(3, struct.pack(">II10sII", 1, 10, b"/tmp/zeros", 1, 0))
+        download.stdin.write(start + opening + packet(5, struct.pack(">IIIQI", 2, 4, 0, 0, 200000)) * 10)
+        download.stdin.write_eof()
+        upload.stdin.write(start + opening[:9])
+        assert (await connection.run("echo here")).stdout == "here\n"
+        download.channel.resume_reading()
+        assert (await download.stdout.read()).count(bytes(200000)) == 10
+
+
+def test_lost_connection_resets_a_forwarded_one(user):
+    @connected(user)
+    async def _(connection):
+        receiver = await connection.create_process("nc -l 7001")
+        sender = await asyncssh.connect("127.0.0.1", user.ssh[user.ssh.index("-p") + 1], known_hosts=None, config=None,
+                                        client_keys=[str(user.ssh[user.ssh.index("-i") + 1])], agent_path=None)
+        writer = None
+        while not writer:
+            with contextlib.suppress(asyncssh.ChannelOpenError):
+                _, writer = await sender.open_connection("127.0.0.1", 7001)
+        writer.write(b"part\n")
+        assert await receiver.stdout.readline() == "part\n"
+        sender.abort()
+        assert "reset" in (await receiver.wait()).stderr

@@ -85,8 +85,12 @@ static const char *read_input(uint32_t bytes_max)
 static void add_key(const struct arguments *arguments)
 {
     char fingerprint[DIGEST_TEXT_BYTES];
-    require(enrolment_add_key(&control, &arguments->who,
-                              arguments->rest[0] ? arguments->rest : read_input(SHOAL_VALUE_MAX), fingerprint));
+    const char *line = arguments->rest[0] ? arguments->rest : read_input(SHOAL_VALUE_MAX);
+    require(enrolment_add_key(&control, &arguments->who, line, fingerprint));
+    ssh_key key = public_key_parse(line);
+    if (key && public_key_is_short(key))
+        warnx("warning: " SHORT_KEY_WARNING);
+    ssh_key_free(key);
     printf("Added for %s (%s), beside any earlier keys: %s\n", arguments->who.name, role_name(arguments->who.role),
            fingerprint);
     if (arguments->who.account)

@@ -13,7 +13,7 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { DIGEST_BYTES = 32, READ_LIMIT_MS = 2000, RSA_2048_BASE64_BYTES = 368, PATH_BYTES = 48 };
+enum { DIGEST_BYTES = 32, READ_LIMIT_MS = 2000, RSA_BITS_MIN = 2048, RSA_2048_BASE64_BYTES = 368, PATH_BYTES = 48 };
 #define TEMPORARY_PREFIX "/tmp/.access-" /* only admins can create such names */
 
 static const struct identity configured_admin = {.role = ROLE_ADMIN, .name = "shoal.conf"};
@@ -139,6 +139,13 @@ ssh_key public_key_parse(const char *line)
     if (kind == SSH_KEYTYPE_UNKNOWN || (kind == SSH_KEYTYPE_RSA && strlen(base64) < RSA_2048_BASE64_BYTES))
         return NULL;
     return ssh_pki_import_pubkey_base64(base64, kind, &key) == SSH_OK ? key : NULL;
+}
+
+int ssh_key_size(ssh_key key); /* libssh's */
+
+bool public_key_is_short(ssh_key key)
+{
+    return ssh_key_type(key) == SSH_KEYTYPE_RSA && ssh_key_size(key) < RSA_BITS_MIN;
 }
 
 bool public_key_digest(ssh_key key, char digest[DIGEST_TEXT_BYTES])

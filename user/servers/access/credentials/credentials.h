@@ -43,6 +43,9 @@ bool is_configured_key(const char *digest);
 
 /* Parses "TYPE BASE64 [COMMENT]". Returns NULL if it is no public key. */
 ssh_key public_key_parse(const char *line);
+/* Such keys go on working once they are enrolled. */
+#define SHORT_KEY_WARNING "this RSA key has fewer than 2048 bits; replace it with one from `ssh-keygen -t ed25519`"
+bool public_key_is_short(ssh_key key);
 bool public_key_digest(ssh_key key, char digest[DIGEST_TEXT_BYTES]);
 /* Fails only for lack of memory. */
 bool text_digest(const char *text, char digest[DIGEST_TEXT_BYTES]);

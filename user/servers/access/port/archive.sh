@@ -8,7 +8,7 @@ options+=" -DEVP_des_ede3_cbc()=NULL -DEVP_CIPHER_CTX_init=EVP_CIPHER_CTX_reset"
 sources=(ssh/{agent,auth,base64,bignum,bind,bind_config,buffer,callbacks,client,config,config_parser,connect,connector}.c
     ssh/{crypto_common,curve25519,dh,dh_crypto,ecdh,ecdh_crypto,error,getrandom_crypto,gzip,init,kdf,kex,knownhosts}.c
     ssh/{libcrypto,log,match,md_crypto,options,packet,packet_cb,packet_crypt,pki,pki_container_openssh,pki_crypto}.c
-    ssh/{pki_ed25519_common,poll,server,session,sftp,sftp_common,socket,string,threads,threads/libcrypto,threads/noop}.c
+    ssh/{pki_ed25519_common,poll,server,session,sftp,socket,string,threads,threads/libcrypto,threads/noop}.c
     ssh/{token,wrapper,external/bcrypt_pbkdf,external/blowfish}.c)
 if [ -e ssh/mlkem.c ]; then # 0.12
     sources+=(ssh/{curve25519_crypto,hybrid_mlkem,mlkem,mlkem_crypto,pki_context,sntrup761}.c)
@@ -24,6 +24,9 @@ $CC -Os $options -DMAX_PACKET_LEN=UINT64_MAX -c ssh/sftpserver.c
 redirect=-Dssh_message_handle_channel_request=on_channel_request
 $CC -Os $options $redirect -c ssh/channels.c
 tools/build/check_redirects.sh channels.o $redirect
+redirect=-Dssh_channel_write=on_sftp_reply
+$CC -Os $options $redirect -c ssh/sftp_common.c
+tools/build/check_redirects.sh sftp_common.o $redirect
 redirect=-Dssh_pki_signature_verify=on_login_signature
 $CC -Os $options $redirect -c ssh/messages.c
 tools/build/check_redirects.sh messages.o $redirect

@@ -1,8 +1,8 @@
 /* Session channels: each runs a shell command or SFTP. libssh's callbacks only record requests; channels_step() moves
  * the data, with back-pressure in both directions.
  *
- * When a command has ended, a filter such as tee may still hold its output, but so may a server that never ends. The
- * channel therefore waits for the end of the output for LATE_OUTPUT_NS in all. Waiting for the client does not count.
+ * As with OpenSSH, a channel without a terminal lasts until its command has ended and no program holds its output.
+ * Its input has a plain end only if the client has sent one, or the command has ended. Otherwise readers get EIO.
  *
  * A process server that was restarted does not signal a command's end. So while a command has no output left and has
  * not ended, the channel checks every PROBE_NS that its server still exists.
@@ -16,6 +16,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <idl/control.h>
+#include <idl/pipe_ring.h>
 #include <images/login_rc.h>
 #include <images/start.h>
 #include <libssh/callbacks.h>
@@ -33,10 +34,9 @@
 #include <string.h>
 #include <unistd.h>
 
-enum { STREAMS = 3, CHUNK_BYTES = 32000, STATUS_UNKNOWN = 255, WORDS_MAX = 9 };
-#define OWN_SHELL      "/bin/sh"
-#define LATE_OUTPUT_NS 5000000000ull
-#define PROBE_NS       1000000000ull
+enum { STREAMS = 3, CHUNK_BYTES = 32000, STATUS_UNKNOWN = 255, WORDS_MAX = 9, REQUESTS_PER_STEP = 8 };
+#define OWN_SHELL "/bin/sh"
+#define PROBE_NS  1000000000ull
 
 static struct channel {
     ssh_channel ssh; /* NULL: this slot is free */
@@ -51,8 +51,7 @@ static struct channel {
     int program_streams[STREAMS]; /* its ends, until it starts */
     struct input input;
     struct variables variables;
-    uint64_t waited_ns, waits_since_ns; /* for late output; the second is 0 unless it is waiting */
-    uint64_t probe_at_ns;               /* 0 until the output has ended */
+    uint64_t probe_at_ns; /* 0 until the output has ended */
 } channels[CHANNELS_MAX];
 
 static void close_stream(int *fd)
@@ -73,6 +72,13 @@ static bool is_started(const struct channel *c)
     return c->sftp || c->program.control || c->program_ended;
 }
 
+static void end_input(struct channel *c)
+{
+    if (!c->has_terminal && c->streams[STDIN_FILENO] >= 0)
+        (void)pipe_ring_expect_more(shoal_fd_handle(c->streams[STDIN_FILENO]), DEADLINE_NEVER, false);
+    close_stream(&c->streams[STDIN_FILENO]);
+}
+
 /* ---- requests ---- */
 
 static err_t open_pipes(struct channel *c)
@@ -84,7 +90,7 @@ static err_t open_pipes(struct channel *c)
         c->streams[i] = ends[i == STDIN_FILENO];
         c->program_streams[i] = ends[i != STDIN_FILENO];
     }
-    return E_OK;
+    return pipe_ring_expect_more(shoal_fd_handle(c->streams[STDIN_FILENO]), DEADLINE_NEVER, true);
 }
 
 static int on_resize(ssh_session session, ssh_channel ssh, int columns, int rows, int width, int height, void *context)
@@ -296,6 +302,7 @@ static void channel_release(struct channel *c)
     variables_free(&c->variables);
     if (c->sftp)
         sftp_stop(c->sftp);
+    sftp_flow_end(c->ssh);
     ssh_remove_channel_callbacks(c->ssh, &c->callbacks);
     ssh_channel_close(c->ssh);
     ssh_channel_free(c->ssh);
@@ -316,7 +323,8 @@ static void reap_program(struct channel *c, uint64_t deadline)
     c->program_ended = true;
     os_handle_close(c->program.control);
     c->program.control = HANDLE_NONE;
-    close_stream(&c->streams[STDIN_FILENO]);
+    if (c->ssh)
+        end_input(c);
 }
 
 static void probe_server(struct channel *c)
@@ -340,16 +348,16 @@ static void channel_exit(struct channel *c, const struct spawn_end *end)
 
 static bool move_input(struct channel *c)
 {
-    int *fd = &c->streams[STDIN_FILENO];
-    enum flow flow = *fd < 0 ? FLOW_WAITS : input_move(&c->input, c->ssh, *fd);
+    const int fd = c->streams[STDIN_FILENO];
+    enum flow flow = fd < 0 ? FLOW_WAITS : input_move(&c->input, c->ssh, fd);
     if (flow == FLOW_ENDED)
-        close_stream(fd);
+        end_input(c);
     return flow != FLOW_WAITS;
 }
 
 static bool expects_output(const struct channel *c)
 {
-    return !c->program_ended || (!c->has_terminal && c->waited_ns < LATE_OUTPUT_NS);
+    return !c->program_ended || !c->has_terminal;
 }
 
 static bool move_output(struct channel *c, int stream)
@@ -377,12 +385,9 @@ static bool move_output(struct channel *c, int stream)
 
 static bool step_program(struct channel *c)
 {
-    if (c->waits_since_ns)
-        c->waited_ns += shoal_now_ns() - c->waits_since_ns;
     bool moved = move_input(c);
     moved |= move_output(c, STDOUT_FILENO);
     moved |= move_output(c, STDERR_FILENO);
-    c->waits_since_ns = c->program_ended && !moved && ssh_channel_window_size(c->ssh) ? shoal_now_ns() : 0;
     if (c->streams[STDOUT_FILENO] >= 0 || c->streams[STDERR_FILENO] >= 0)
         return moved;
     if (!c->program_ended)
@@ -395,14 +400,16 @@ static bool step_program(struct channel *c)
 
 static bool step_sftp(struct channel *c)
 {
-    if (c->notice && ssh_channel_window_size(c->ssh) >= strlen(c->notice)) {
-        ssh_channel_write_stderr(c->ssh, c->notice, (uint32_t)strlen(c->notice));
-        c->notice = NULL;
-    }
-    for (bool moved = false; !sftp_continue_copy(c->sftp); moved = true) {
-        const int bytes = ssh_channel_poll(c->ssh, 0);
-        if (bytes == 0)
+    if (c->notice)
+        sftp_flow_explain(c->ssh, c->notice);
+    c->notice = NULL;
+    bool moved = sftp_flow_send(c->ssh);
+    for (int served = 0; served < REQUESTS_PER_STEP; served++, moved = true) {
+        if (sftp_continue_copy(c->sftp))
+            return true;
+        if (sftp_flow_is_behind(c->ssh) || !sftp_flow_has_request(c->ssh))
             return moved;
+        const int bytes = ssh_channel_poll(c->ssh, 0);
         if (bytes < 0 || !sftp_step(c->sftp)) {
             channel_exit(c, &(struct spawn_end){.cause = EXIT_EXITED, .code = bytes != SSH_EOF});
             break;
@@ -411,13 +418,10 @@ static bool step_sftp(struct channel *c)
     return true;
 }
 
-static void wake_when_waiting_ends(void)
+static void wake_for_next_probe(void)
 {
     uint64_t first = DEADLINE_NEVER;
     for (const struct channel *c = channels; c < channels + CHANNELS_MAX; c++) {
-        const uint64_t end = c->waits_since_ns + LATE_OUTPUT_NS - c->waited_ns;
-        if (c->ssh && c->waits_since_ns && end < first)
-            first = end;
         if (c->ssh && c->probe_at_ns && c->probe_at_ns < first)
             first = c->probe_at_ns;
     }
@@ -436,6 +440,6 @@ bool channels_step(uint64_t signalled)
         if (c->ssh && is_started(c))
             moved |= c->sftp ? step_sftp(c) : step_program(c);
     }
-    wake_when_waiting_ends();
+    wake_for_next_probe();
     return moved;
 }

@@ -84,6 +84,12 @@ void forward_open(ssh_message message)
     free(f);
 }
 
+/* Until the client has ended its input, closing the socket resets it, also if this process is killed. */
+static void expect_input(const struct forward *f, bool is_expected)
+{
+    setsockopt(f->socket, SOL_SOCKET, SO_LINGER, &(struct linger){.l_onoff = is_expected}, sizeof(struct linger));
+}
+
 static void on_close(ssh_session session, ssh_channel ssh, void *context)
 {
     struct forward *f = context;
@@ -95,6 +101,7 @@ static void watch_for_close(struct forward *f)
     f->callbacks = (struct ssh_channel_callbacks_struct){
         .size = sizeof f->callbacks, .userdata = f, .channel_close_function = on_close};
     ssh_set_channel_callbacks(f->ssh, &f->callbacks);
+    expect_input(f, true);
 }
 
 /* At the limit, programs wait in the socket's backlog. */
@@ -163,6 +170,7 @@ static bool move_input(struct forward *f)
     enum flow flow = f->input_ended ? FLOW_WAITS : input_move(&f->input, f->ssh, f->socket);
     if (flow == FLOW_ENDED) {
         f->input_ended = true;
+        expect_input(f, false);
         shutdown(f->socket, SHUT_WR);
     }
     return flow != FLOW_WAITS;

@@ -14,8 +14,10 @@ enum { PIECE_BYTES = 64 << 10 };
 static enum flow receive(struct input *input, ssh_channel ssh)
 {
     int bytes = ssh_channel_poll(ssh, 0);
-    if (bytes <= 0)
-        return bytes < 0 ? FLOW_ENDED : FLOW_WAITS;
+    if (bytes == SSH_EOF)
+        return FLOW_ENDED;
+    if (bytes <= 0) /* after an error the main loop ends, and the input stays unfinished */
+        return FLOW_WAITS;
     bytes = (int)smaller((size_t)bytes, PIECE_BYTES);
     free(input->bytes);
     input->bytes = malloc((size_t)bytes);

@@ -3,8 +3,8 @@
 #include "connections/connection.h"
 #include "connections/share_query.h"
 #include "credentials/credentials.h"
+#include "signature.h"
 #include "ssh.h"
-#include "touch.h"
 
 #include <abi/file.h>
 #include <abi/mounts.h>
@@ -177,14 +177,28 @@ static bool enter_home(const char *name)
            leave_for_read_only_directory(client.is_rescue || has_data_failed);
 }
 
-static void refuse_for_share(ssh_session session, const struct identity *who)
+static void send_banner(ssh_session session, const char *sentence)
 {
-    ssh_string text = ssh_string_from_char("Your share of this node's SSH connections is used up; close some.\n");
-    client.refusals = REFUSALS_MAX;
-    os_log_warning("ssh: refused %s from %s: too many connections of that user", who->name, client.address);
+    ssh_string text = ssh_string_from_char(sentence);
     if (text && ssh_send_issue_banner(session, text) == SSH_OK)
         client.owes_banner = true;
     ssh_string_free(text);
+}
+
+static void refuse_signature(ssh_session session, const struct identity *who, const char *flaw)
+{
+    char sentence[200];
+    client.refusals++;
+    os_log_warning("ssh: refused the key of %s from %s: %s", who->name, client.address, flaw);
+    snprintf(sentence, sizeof sentence, "Your key is refused, because %s.\n", flaw);
+    send_banner(session, sentence);
+}
+
+static void refuse_for_share(ssh_session session, const struct identity *who)
+{
+    client.refusals = REFUSALS_MAX;
+    os_log_warning("ssh: refused %s from %s: too many connections of that user", who->name, client.address);
+    send_banner(session, "Your share of this node's SSH connections is used up; close some.\n");
 }
 
 /* A client first asks without a signature whether a key would be accepted. */
@@ -198,9 +212,8 @@ static int on_public_key(ssh_session session, const char *user, ssh_key key, cha
         log_refusal(key);
         return SSH_AUTH_DENIED;
     }
-    if (signature == SSH_PUBLICKEY_STATE_VALID && touch_is_missing(key)) {
-        client.refusals++;
-        os_log_warning("ssh: refused the FIDO key of %s from %s: it was not touched", who.name, client.address);
+    if (signature == SSH_PUBLICKEY_STATE_VALID && signature_flaw(key)) {
+        refuse_signature(session, &who, signature_flaw(key));
         return SSH_AUTH_DENIED;
     }
     if (signature == SSH_PUBLICKEY_STATE_VALID && !share_query_ask(role_user(&who))) {
@@ -217,6 +230,10 @@ static int on_public_key(ssh_session session, const char *user, ssh_key key, cha
         setenv("SHOAL_ROLE", role_name(who.role), 1);
         setenv(ACTOR_VARIABLE, actor_text(who.name, client.peer, (char[ACTOR_BYTES]){0}), 1);
         os_log("ssh: accepted the key of %s (%s) from %s", who.name, role_name(who.role), client.address);
+        if (public_key_is_short(key)) {
+            os_log_warning("ssh: the RSA key of %s has fewer than 2048 bits", who.name);
+            send_banner(session, "Warning: " SHORT_KEY_WARNING ".\n");
+        }
     }
     return SSH_AUTH_SUCCESS;
 }

@@ -189,7 +189,7 @@ static void explain_failure(struct sftp_server *server, int error)
     server->explained = error;
     snprintf(line, sizeof line, "sftp: %s%s\n", strerror(error),
              error == ENOSPC ? "; `df` shows the space in /tmp and /data" : "");
-    ssh_channel_write_stderr(server->session->channel, line, (uint32_t)strlen(line));
+    sftp_flow_explain(server->session->channel, line);
 }
 
 static void explain_obstacle(struct sftp_server *server)
@@ -200,7 +200,7 @@ static void explain_obstacle(struct sftp_server *server)
     server->has_warned = true;
     snprintf(line, sizeof line, "sftp: the default image %s: %s; these are the node's own files\n", server->view.image,
              server->view.obstacle);
-    ssh_channel_write_stderr(server->session->channel, line, (uint32_t)strlen(line));
+    sftp_flow_explain(server->session->channel, line);
 }
 
 static void conclude(struct sftp_server *server, sftp_client_message request, int result)

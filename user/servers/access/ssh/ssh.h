@@ -85,6 +85,15 @@ void channels_kill_programs(void);
 int on_channel_request(ssh_session session, ssh_channel ssh, ssh_buffer packet, const char *request,
                        uint8_t want_reply);
 
+/* sftp_flow.c. Nothing here waits for the client's window or for its next bytes. */
+bool sftp_flow_has_request(ssh_channel ssh); /* a whole one; also true at the end of the input, and after an error */
+void sftp_flow_explain(ssh_channel ssh, const char *text); /* on standard error */
+bool sftp_flow_send(ssh_channel ssh);                      /* what fits; returns whether that was anything */
+bool sftp_flow_is_behind(ssh_channel ssh);
+void sftp_flow_end(ssh_channel ssh);
+/* port/archive.sh makes libssh pass its SFTP replies through here. */
+int on_sftp_reply(ssh_channel ssh, const void *bytes, uint32_t count);
+
 /* sftp.c */
 struct sftp_server;
 struct sftp_server *sftp_start(ssh_channel channel);

@@ -299,7 +299,12 @@ static bool can_read(const struct pipe_state *p)
     return pipe_filled(&p->pipe) > 0 || !p->writers || p->has_gap;
 }
 
-static err_t report_gap(struct pipe_state *p)
+static bool has_loss(const struct pipe_state *p)
+{
+    return p->has_gap || (p->expects_more && !p->writers && !pipe_filled(&p->pipe));
+}
+
+static err_t report_loss(struct pipe_state *p)
 {
     p->has_gap = false;
     return E_IO;
@@ -376,8 +381,8 @@ static bool advance_side(uint32_t pipe, bool reader)
         return false;
     if (!reply_wanted(w->reply))
         os_handle_close(w->reply);
-    else if (reader && p->has_gap)
-        reply_send(w->reply, report_gap(p), NULL);
+    else if (reader && has_loss(p))
+        reply_send(w->reply, report_loss(p), NULL);
     else if (reader)
         answer_reader(p, w);
     else
@@ -403,8 +408,8 @@ static err_t admit(struct pipe_state *p, bool writes, uint64_t offset)
 {
     if (offset < FILE_OFFSET_NO_WAIT && !ticket_of(offset))
         return E_INVALID;
-    if (!writes && p->has_gap)
-        return report_gap(p);
+    if (!writes && has_loss(p))
+        return report_loss(p);
     if (!rings_divert(p, writes, ticket_of(offset)))
         return E_OK;
     while (p->first_waiter) {
@@ -479,8 +484,8 @@ err_t pipes_unread(struct open_file *file, struct request *r, uint32_t count)
 err_t pipes_peek(struct open_file *file, struct request *r, uint64_t length, uint32_t *count_out)
 {
     pipes_note_demand(file);
-    if (pipe_of(file)->has_gap)
-        return report_gap(pipe_of(file));
+    if (has_loss(pipe_of(file)))
+        return report_loss(pipe_of(file));
     const struct pipe *p = &pipe_of(file)->pipe;
     const struct packets *packets = pipes_packets(pipe_of(file));
     if (packets && length > packets_span(packets))
@@ -564,7 +569,7 @@ uint32_t pipes_ready(const struct open_file *file, uint32_t events)
         ready |= (is_ready(p, false) ? POLL_READABLE : 0u) | (p->writers ? 0u : POLL_HANGUP);
     if (file->flags & OPEN_WRITE)
         ready |= (is_ready(p, true) ? POLL_WRITABLE : 0u) | (p->readers ? 0u : POLL_HANGUP);
-    if (events & POLL_BARE_HANGUP && !p->writers && !pipe_filled(&p->pipe) && !p->has_gap)
+    if (events & POLL_BARE_HANGUP && !p->writers && !pipe_filled(&p->pipe) && !has_loss(p))
         ready &= ~(uint32_t)POLL_READABLE;
     return ready & (events | POLL_HANGUP);
 }

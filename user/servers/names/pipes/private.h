@@ -9,9 +9,10 @@ struct pipe_state {
     uint32_t readers, writers;                 /* free when both are 0 */
     struct waiter *first_waiter, *last_waiter; /* in the order of arrival */
     bool had_writer;
-    bool is_wanted; /* an end has been read or polled for input. After a restore, its reader asks again */
-    bool has_gap;   /* bytes that were read ahead are lost, and no reader has been told */
-    bool written;   /* since its watchers were last told */
+    bool is_wanted;    /* an end has been read or polled for input. After a restore, its reader asks again */
+    bool expects_more; /* see pipe_ring.expect_more */
+    bool has_gap;      /* bytes that were read ahead are lost, and no reader has been told */
+    bool written;      /* since its watchers were last told */
     struct watch_source watchers;
     uint32_t node;        /* of a named pipe, whose tag is then this pipe + 1; else MEMFS_NONE */
     uint32_t user;        /* who made it; see buffers.h */

@@ -193,5 +193,15 @@ static err_t serve_read_ahead(struct request *r, const struct pipe_ring_read_ahe
     return pipes_open_ahead(file, &out->end);
 }
 
+static err_t serve_expect_more(struct request *r, const struct pipe_ring_expect_more_in *in,
+                               struct pipe_ring_expect_more_out *out)
+{
+    const struct open_file *file = open_of_badge(r->badge);
+    if (!file || file->kind != OPEN_PIPE || !(file->flags & OPEN_WRITE))
+        return E_NOT_SUPPORTED;
+    pipe_states[file->index].expects_more = in->is_expected;
+    return E_OK;
+}
+
 const struct pipe_ring_server ring_handlers = {
-    .ticket = serve_ticket, .attach = serve_attach, .read_ahead = serve_read_ahead};
+    .ticket = serve_ticket, .attach = serve_attach, .read_ahead = serve_read_ahead, .expect_more = serve_expect_more};
