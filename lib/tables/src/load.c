@@ -264,7 +264,7 @@ static err_t load_request(struct tables *t, struct tables_loader *loader, struct
     get_user(t, r);
     err_t err = check(r, like.ticket <= t->index && number_follows(&t->requests, like.ticket) &&
                              may_own(t, like.node) && below_limit(t, &t->requests, TABLES_REQUESTS_MAX) &&
-                             (like.fence || t->waiters < TABLES_REQUESTS_MAX));
+                             (like.fence || t->waiters < room_for_waiters(t)));
     struct lock *lock = err ? NULL : TABLES_ROW(tree_find(&t->locks, name), struct lock);
     if (!lock || !request_fits(lock, &like))
         return E_BAD_MESSAGE;

@@ -4,8 +4,6 @@
 
 #include "state.h"
 
-_Static_assert(TABLES_REQUESTS_MAX <= 1u << FENCE_INDEX_SHIFT, "one entry can grant every request that waits");
-
 static bool view_lock(const struct tree_node *node, struct tables_lock_view *view)
 {
     if (!node)
@@ -179,8 +177,14 @@ static bool can_hold(const struct lock *lock, uint32_t mode, uint32_t coming)
     return lock->holders == 0 || (lock->mode == TABLES_SHARED && mode == TABLES_SHARED);
 }
 
+/* An entry that has used up its fences takes those of the next, and moves all later ones up. */
 static uint64_t new_fence(struct tables *t)
 {
+    if (t->grants == 1u << FENCE_INDEX_SHIFT) {
+        ASSERT(t->level >= LEVEL_WIDER_TABLES);
+        t->settings.fence_offset += t->grants;
+        t->grants = 0;
+    }
     ASSERT(t->grants < 1u << FENCE_INDEX_SHIFT && t->index < FENCE_INDEX_END);
     return ((uint64_t)t->epoch << FENCE_EPOCH_SHIFT | t->index << FENCE_INDEX_SHIFT | t->grants++) +
            t->settings.fence_offset;
@@ -315,7 +319,7 @@ static bool is_within_shares(struct tables *t, bool is_new, bool waits, const st
 {
     return (!is_new || users_may_take(t, RESOURCE_REQUESTS, room_for_locks(t, TABLES_LOCKS_MAX), t->locks.count, 1)) &&
            users_may_add(t, RESOURCE_REQUESTS, room_for_locks(t, TABLES_REQUESTS_MAX), t->requests.count) &&
-           users_may_take(t, RESOURCE_WAITERS, TABLES_REQUESTS_MAX, t->waiters, waits) &&
+           users_may_take(t, RESOURCE_WAITERS, room_for_waiters(t), t->waiters, waits) &&
            users_may_take(t, RESOURCE_DELAYS, room_for_shares(t, TABLES_DELAYS_MAX), t->delays + t->delayed_locks,
                           like->delay_ns != 0);
 }
@@ -332,8 +336,8 @@ static err_t check_lock(struct tables *t, const struct lock *lock, const struct 
     bool passes = can_hold(&now, mode, 1) && (mode == TABLES_PARTY || !now.waiters);
     if (op->lock.try_only && !passes)
         return E_BUSY;
-    if (!is_within_shares(t, !lock, !passes, like) || now.holders + now.waiters >= TABLES_REQUESTS_MAX ||
-        (!passes && t->waiters >= TABLES_REQUESTS_MAX) || !has_room(t, !lock, op->lock.name, like))
+    if (!is_within_shares(t, !lock, !passes, like) || now.holders + now.waiters >= room_for_waiters(t) ||
+        (!passes && t->waiters >= room_for_waiters(t)) || !has_room(t, !lock, op->lock.name, like))
         return E_FULL;
     return E_OK;
 }

@@ -56,21 +56,39 @@ static uint64_t scaled_limit(const struct tables *t, uint32_t least, uint32_t ro
     return t->level >= LEVEL_SCALED_LIMITS && t->room / room_per_row > least ? t->room / room_per_row : least;
 }
 
+static uint64_t widened(const struct tables *t, uint64_t limit)
+{
+    return t->level >= LEVEL_WIDER_TABLES ? TABLES_SHARED(limit) : limit;
+}
+
+static bool room_for_key_bytes(struct tables *t, uint32_t bytes)
+{
+    if (t->level >= LEVEL_WIDER_TABLES)
+        return users_may_fill(t, users_bytes(t, t->room), bytes);
+    return users_may_take(t, RESOURCE_BYTES, users_bytes(t, t->room), tables_snapshot_most(t), bytes);
+}
+
 bool room_for_keys(struct tables *t, uint32_t added, uint32_t bytes, bool system)
 {
     bool reserve = system && t->level >= LEVEL_SCALED_LIMITS;
-    uint64_t most = scaled_limit(t, TABLES_KEYS_MAX, ROOM_PER_KEY);
-    if (!users_may_take(t, RESOURCE_KEYS, most, t->keys.count, added) ||
-        (t->room && !users_may_take(t, RESOURCE_BYTES, users_bytes(t, t->room), tables_snapshot_most(t), bytes)))
+    uint64_t most = widened(t, scaled_limit(t, TABLES_KEYS_MAX, ROOM_PER_KEY));
+    if (!users_may_take(t, RESOURCE_KEYS, most, t->keys.count, added) || (t->room && !room_for_key_bytes(t, bytes)))
         return false;
     if (added && t->keys.count + added > most + (reserve ? most / 4 : 0))
         return false;
-    return reserve ? !room_is_used(t) : tables_fit(t, t->room);
+    if (reserve)
+        return !room_is_used(t);
+    return tables_fit(t, t->room) || (t->level >= LEVEL_WIDER_TABLES && tables_snapshot_most(t) < users_end(t));
 }
 
 uint64_t room_for_locks(const struct tables *t, uint32_t least)
 {
-    return scaled_limit(t, least, ROOM_PER_LOCK);
+    return widened(t, scaled_limit(t, least, ROOM_PER_LOCK));
+}
+
+uint32_t room_for_waiters(const struct tables *t)
+{
+    return (uint32_t)widened(t, TABLES_REQUESTS_MAX);
 }
 
 uint32_t room_for_shares(const struct tables *t, uint32_t limit)

@@ -294,6 +294,12 @@ enum resource {
 void users_charge(struct tables *t, uint32_t user, enum resource resource, int32_t sign, uint32_t text_bytes);
 /* For the user of this entry. A refusal is noted for its result. */
 bool users_may_take(struct tables *t, enum resource resource, uint64_t capacity, uint64_t used, uint64_t wanted);
+/* Anybody may fill the tables up to `open_bytes`. The shares are of the rest, up to users_end(). */
+bool users_may_fill(struct tables *t, uint64_t open_bytes, uint64_t wanted);
+static inline uint64_t users_end(const struct tables *t)
+{
+    return t->room / 16 * 13;
+}
 bool users_may_add(struct tables *t, enum resource resource, uint64_t capacity,
                    uint64_t used); /* a row and its bytes */
 
@@ -302,8 +308,9 @@ bool room_is_used(const struct tables *t);
 /* May keys grow by `bytes`, `added` of them being new? `system`: all that grow are system keys. */
 bool room_for_keys(struct tables *t, uint32_t added, uint32_t bytes, bool system);
 uint32_t room_for_shares(const struct tables *t, uint32_t limit); /* see TABLES_SHARED */
-uint64_t room_for_locks(const struct tables *t, uint32_t least);  /* a limit that is `least` on small machines */
-uint32_t room_for_release(const struct tables *t);                /* rows in one entry */
+uint32_t room_for_waiters(const struct tables *t);
+uint64_t room_for_locks(const struct tables *t, uint32_t least); /* a limit that is `least` on small machines */
+uint32_t room_for_release(const struct tables *t);               /* rows in one entry */
 bool room_without(const struct tables *t, uint32_t jobs, uint32_t instances); /* if so many were removed */
 
 bool settings_present(const struct tables *t);

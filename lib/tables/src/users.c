@@ -56,11 +56,21 @@ bool users_may_take(struct tables *t, enum resource resource, uint64_t capacity,
     return false;
 }
 
+bool users_may_fill(struct tables *t, uint64_t open_bytes, uint64_t wanted)
+{
+    const uint64_t used = tables_snapshot_most(t);
+    return used < open_bytes || users_may_take(t, RESOURCE_BYTES, users_end(t) - open_bytes, used - open_bytes, wanted);
+}
+
 /* The capacity in bytes is a little more than that of keys. So an account whose keys are refused can still lock, but
  * does not take the space for its colleagues' keys that way. */
 bool users_may_add(struct tables *t, enum resource resource, uint64_t capacity, uint64_t used)
 {
-    return users_may_take(t, resource, capacity, used, 1) &&
-           (!t->room || users_may_take(t, RESOURCE_BYTES, t->room / 16 * 13, tables_snapshot_most(t),
-                                       resources[resource].row_bytes));
+    if (!users_may_take(t, resource, capacity, used, 1))
+        return false;
+    if (!t->room)
+        return true;
+    if (t->level >= LEVEL_WIDER_TABLES)
+        return users_may_fill(t, t->room / 64 * 49, resources[resource].row_bytes);
+    return users_may_take(t, RESOURCE_BYTES, users_end(t), tables_snapshot_most(t), resources[resource].row_bytes);
 }

@@ -143,15 +143,68 @@ static void check_resource(maker *make, const char *resource, uint64_t room, uin
 
 static void test_keys(void)
 {
-    check_resource(small_key, "keys", 0, TABLES_KEYS_MAX);
-    check_resource(transaction, "keys", 0, TABLES_KEYS_MAX);
-    check_resource(large_key, "space in the cluster's tables", 4 * MIB, 3 * MIB / 9070);
+    check_resource(small_key, "keys", 0, TABLES_SHARED(TABLES_KEYS_MAX));
+    check_resource(transaction, "keys", 0, TABLES_SHARED(TABLES_KEYS_MAX));
+}
+
+static uint32_t alone_at(uint32_t level, uint16_t user, uint64_t room, maker *make)
+{
+    replica_open(&r);
+    tables_begin_at_level(r.t, level);
+    join(&r, 100, 1);
+    serial = 0;
+    CHECK_EQUAL(replica_apply(&r, (struct tables_op){.kind = TABLES_ROOM, .room = {room}}), E_OK);
+    const uint32_t count = exhaust(&r, user, make);
+    replica_close(&r);
+    return count;
+}
+
+/* Entries named no user before LEVEL_SHARES. */
+static void test_a_lone_account_gets_what_it_got_before_shares(void)
+{
+    static maker *const makers[] = {small_key, own_lock, waiter, large_key};
+    for (size_t i = 0; i < sizeof makers / sizeof *makers; i++)
+        CHECK(alone_at(TABLES_LEVEL_NOW, ALICE, 4 * MIB, makers[i]) >=
+              alone_at(LEVEL_SHARES - 1, OWNER_ADMIN, 4 * MIB, makers[i]));
+    CHECK(alone_at(LEVEL_SHARES, ALICE, 0, small_key) < TABLES_KEYS_MAX * 83 / 100);
+}
+
+static void test_space_is_left_for_others(void)
+{
+    begin(4 * MIB);
+    exhaust(&r, ALICE, large_key);
+    CHECK(strcmp(r.result.refused_share, "space in the cluster's tables") == 0);
+    check_copy(large_key);
+    CHECK(exhaust(&r, BOB, large_key) > 4 * MIB / 24 / 9070);
+    CHECK(exhaust(&r, OWNER_USER_ROLE, large_key) > 0);
+    CHECK(exhaust(&r, OWNER_ADMIN, large_key) > 0);
+    replica_close(&r);
+}
+
+static struct tables_op sharer(void)
+{
+    struct tables_op op = waiter();
+    op.lock.mode = serial == 1 ? TABLES_EXCLUSIVE : TABLES_SHARED;
+    return op;
+}
+
+static void test_one_entry_grants_more_waiters_than_it_has_fences(void)
+{
+    struct tables_request_view request = {0};
+    uint64_t fence = 0;
+    begin(64 * MIB);
+    CHECK(exhaust(&r, OWNER_ADMIN, sharer) > TABLES_REQUESTS_MAX + 1);
+    replica_from(&r, 1, (struct tables_op){.kind = TABLES_PROCESS_END, .process_end = {1}});
+    for (; tables_request_next(r.t, request.ticket, &request); fence = request.fence)
+        CHECK(request.fence > fence);
+    CHECK(fence && tables_next_fence(r.t) > fence);
+    replica_close(&r);
 }
 
 static void test_locks(void)
 {
-    check_resource(own_lock, "locks", 0, TABLES_LOCKS_MAX);
-    check_resource(waiter, "waiting lock requests", 64 * MIB, TABLES_REQUESTS_MAX);
+    check_resource(own_lock, "locks", 0, TABLES_SHARED(TABLES_LOCKS_MAX));
+    check_resource(waiter, "waiting lock requests", 64 * MIB, TABLES_SHARED(TABLES_REQUESTS_MAX));
     check_resource(delayed_lock, "lock delays", 0, TABLES_SHARED(TABLES_DELAYS_MAX));
 }
 
@@ -197,6 +250,9 @@ static void test_earlier_levels_have_no_users(void)
 int main(void)
 {
     RUN(test_keys);
+    RUN(test_a_lone_account_gets_what_it_got_before_shares);
+    RUN(test_space_is_left_for_others);
+    RUN(test_one_entry_grants_more_waiters_than_it_has_fences);
     RUN(test_locks);
     RUN(test_sessions_and_names);
     RUN(test_delays_of_dead_holders_count);

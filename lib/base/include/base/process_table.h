@@ -1,4 +1,4 @@
 /* The size of a node's process table. A node with little memory has fewer entries. */
 #pragma once
 
-#define PROCESS_TABLE_MAX 6000u
+#define PROCESS_TABLE_MAX 7500u

@@ -4,7 +4,7 @@
 #include <abi/types.h>
 
 #define ADDRESS_TEXT_BYTES 16
-#define CONNECTIONS_MAX    250u
+#define CONNECTIONS_MAX    312u
 
 /* Writes an IPv4 address, given in host byte order, as text and returns `text`. */
 char *address_text(uint32_t ipv4, char text[ADDRESS_TEXT_BYTES]);

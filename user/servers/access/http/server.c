@@ -13,7 +13,7 @@
 #include <signal.h>
 #include <stdlib.h>
 
-#define CONNECTION_BYTES (1u << 20)
+#define CONNECTION_BYTES ((1u << 20) / 5 * 4)
 #define EXIT_AFTER_MS    120000u
 
 static struct admission admission = ADMISSION("https", "HTTPS connections", CONNECTION_BYTES, 50, 250);

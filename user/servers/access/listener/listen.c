@@ -22,7 +22,7 @@
 #include <unistd.h>
 
 enum { SSH_PORT = 22, HTTPS_PORT = 443, KIND_TCP = 1, REUSE_ADDRESS = 3, BACKLOG = 64, RETRY_US = 200000 };
-#define SSH_CONNECTION_BYTES (4u << 20)
+#define SSH_CONNECTION_BYTES ((4u << 20) / 5 * 4)
 
 static handle_t user_cluster;
 
