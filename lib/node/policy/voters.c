@@ -119,6 +119,34 @@ static struct raft_conf_change demotion(const struct members_view *v, const stru
     return c;
 }
 
+static bool has_other_drained(const struct members_view *v, const struct members_log *but)
+{
+    for (const struct members_log *log = v->logs; log < v->logs + v->count; log++)
+        if (log != but && log->wish == TABLES_WISH_DRAINED && members_is_voter(v, log))
+            return true;
+    return false;
+}
+
+/* Without a substitute, a drained voter gives up its vote if the rest are safer alone: they are an odd number, or will
+ * be once another drained voter has followed. At least MEMBERS_DISKS of them must have disks, unless it has none. */
+static bool drain_takes_vote(const struct members_view *v, const struct members_log *drained)
+{
+    uint32_t others = 0, staying = 0, with_disks = 0;
+    for (const struct members_log *log = v->logs; log < v->logs + v->count; log++) {
+        if (log == drained || !members_is_voter(v, log))
+            continue;
+        others++;
+        if (log->wish == TABLES_WISH_DRAINED || !log->heard)
+            continue;
+        staying++;
+        with_disks += log->durable;
+    }
+    if (members_substitute(v, drained))
+        return true;
+    return (drained->durable ? with_disks : staying) >= MEMBERS_DISKS &&
+           (others % 2 == 1 || has_other_drained(v, drained));
+}
+
 /* A leader that is to give up its vote first finds another, if there is one. */
 static bool hands_over(const struct members_view *v, const struct members_log *log, struct members_decision *d)
 {
@@ -135,7 +163,7 @@ static bool wish_away(const struct members_view *v, const struct members_log *lo
     struct text t = text_begin(d->why, sizeof(d->why));
     bool remove = log->wish == TABLES_WISH_REMOVED;
     struct raft_conf_change c = remove ? removal(v, log) : demotion(v, log);
-    if (log->wish == TABLES_WISH_DRAINED && !members_substitute(v, log)) {
+    if (log->wish == TABLES_WISH_DRAINED && !drain_takes_vote(v, log)) {
         members_put_node(&t, "", log, " is drained and keeps its vote: there is no learner to replace it");
         return false;
     }
@@ -429,7 +457,7 @@ static err_t check_away(const struct members_view *v, const struct members_log *
     raft_conf_copy(&next, v->conf);
     struct raft_conf_change c = wish == TABLES_WISH_REMOVED ? removal(v, log) : demotion(v, log);
     const struct raft_conf_change leave = {.mode = RAFT_CHANGE_LEAVE};
-    bool moves = wish != TABLES_WISH_DRAINED || members_substitute(v, log);
+    bool moves = wish != TABLES_WISH_DRAINED || drain_takes_vote(v, log);
     if (!members_flags_of(v, log) || (!members_is_voter(v, log) && wish != TABLES_WISH_REMOVED))
         return E_OK;
     const char *why;

@@ -191,4 +191,5 @@ void protection_show(const struct node_view *view, struct json *j) {}
 err_t role_open(struct identity *who) { return E_OK; }
 void role_close(struct identity *who) {}
 err_t os_login(handle_t cluster, uint64_t deadline, handle_t *service) { return E_OK; }
+void os_log_at(enum log_severity severity, const char *format, ...) {}
 // clang-format on

@@ -342,6 +342,24 @@ static void test_drain_of_the_leader(void)
     }
 }
 
+static void test_a_drained_voter_of_four_gives_up_its_vote(void)
+{
+    begin(4, 61);
+    until_leader();
+    CHECK(lab_until_members(15, 30000));
+    lab_run(6000);
+    CHECK_EQUAL(lab_members(0, CLUSTER_MEMBERS_PROMOTE, 4), E_OK);
+    CHECK(lab_until_voters(15, 15, 30000));
+    lab_run(6000);
+    CHECK_EQUAL(lab_members(0, CLUSTER_MEMBERS_DRAIN, 2), E_OK);
+    CHECK(lab_until_voters(15, 13, 30000));
+    lab_power_cut(1);
+    lab_power_cut(2);
+    lab_run(6000);
+    CHECK_EQUAL(lab_put(0, "two of", "four"), E_OK);
+    lab_stop();
+}
+
 static void test_drain_without_a_substitute_keeps_the_vote(void)
 {
     begin(3, 60);
@@ -643,6 +661,7 @@ int main(void)
     RUN(test_remove_and_add_again);
     RUN(test_a_removed_node_that_does_not_know);
     RUN(test_drain_of_the_leader);
+    RUN(test_a_drained_voter_of_four_gives_up_its_vote);
     RUN(test_drain_without_a_substitute_keeps_the_vote);
     RUN(test_a_hung_voter);
     RUN(test_a_disk_is_lost_as_a_vote_is_taken);

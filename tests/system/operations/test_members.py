@@ -1,6 +1,7 @@
 """Who votes: five machines, from growing by themselves to what a person changes, all from the shell."""
 import re
 
+from clusters import booted
 from shoalcluster.paths import ClusterError
 from limits import HANG_S
 
@@ -164,3 +165,21 @@ def test_who_votes(start, logs):
                     except ClusterError as error:
                         stream.write(f"{error}\n")
         raise
+
+
+def test_one_command_brings_all_nodes_into_a_recovered_cluster(logs):
+    with booted(logs, 3) as cluster:
+        name = cluster.status()["name"]
+        assert "not of an earlier epoch" in cluster.exec(2, f"raft wipe --all --yes-lose-data {name}").text
+        for node in 2, 3:
+            cluster.kill(node)
+        cluster.wait_until(lambda: cluster.exec(1, f"raft recover --yes-lose-data {name}", HANG_S).status == 0, "recovery", HANG_S)
+        for node in 2, 3:
+            cluster.restart(node)
+        for node in 2, 3:
+            cluster.wait_shell(node, HANG_S)
+            cluster.wait_until(lambda node=node: "raft wipe" in cluster.exec(node, "status").text, "the node stops", HANG_S)
+        cluster.type(2, f"raft wipe --all --yes-lose-data {name}\n")
+        cluster.expect(2, "Wiped, and restarting: 3", limit=HANG_S)
+        cluster.wait_until(lambda: len(re.findall(r" up +(?:\S+ +)*(?:learner|voter|leader)", cluster.exec(1, "nodes").text)) == 3,
+                           "all have joined", HANG_S)

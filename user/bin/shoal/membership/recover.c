@@ -1,6 +1,7 @@
 /* raft recover, raft wipe, raft moved: what is so, what may be lost, consent, and then the act. */
 #include "../shoal.h"
 #include "recover_data.h"
+#include "wipe_all.h"
 
 #include <idl/cluster.h>
 #include <os/service.h>
@@ -21,7 +22,7 @@ static const struct by_hand kinds[] = {
      "If /data has no quorum without the lost voters, their stores are abandoned, with the writes that only they "
      "have.\n"
      "All sessions, locks and registered names end. Fencing tokens keep rising. No other node's disk is changed.\n",
-     "A new epoch begins: `raft` shows it. Other nodes join after `raft wipe` on each of them.\n"},
+     "A new epoch begins: `raft` shows it. The other nodes join after `raft wipe --all` on any one of them.\n"},
     {"wipe", 2, 3, "--yes-lose-data",
      "It then restarts, which ends all its programs, and joins a cluster that has a leader as a learner.\n"
      "Entries that only this log has are lost. If a majority of the voters is lost, check `raft recover` first:\n"
@@ -77,17 +78,25 @@ int raft_by_hand_run(int argc, char **argv)
     const char *given = NULL;
     const struct cli_option raft_options[] = {CLI_TEXT("yes-lose-data", 0, &given), CLI_END};
     const struct cli_option raft_moved_options[] = {CLI_TEXT("yes-not-copied", 0, &given), CLI_END};
-    if (!kind || !parse_words(argv + 2, kind == kind_of("moved") ? raft_moved_options : raft_options, 0, 0, 0))
+    bool takes_all = false, needs_later_epoch = false;
+    const struct cli_option raft_wipe_options[] = {CLI_TEXT("yes-lose-data", 0, &given), CLI_FLAG("all", 0, &takes_all),
+                                                   CLI_FLAG("if-superseded", 0, &needs_later_epoch), CLI_END};
+    const struct cli_option *const options[] = {raft_options, raft_wipe_options, raft_moved_options};
+    if (!kind || !parse_words(argv + 2, options[kind - kinds], 0, 0, 0))
         return usage();
     handle_t cluster = cluster_handle();
-    if (!cluster || ask(cluster, kind->look, "", true) != 0)
+    if (!cluster || ((takes_all || needs_later_epoch) && !wipe_is_due()) || ask(cluster, kind->look, "", true) != 0)
         return 1;
     fputs(kind->warning, stdout);
+    if (takes_all)
+        puts("The same happens on every other node that has stopped for the later epoch.");
     const char *consent = given ? given : typed_name();
     if (!consent)
         return fail("no terminal to confirm on; use `raft %s %s CLUSTER`: nothing was done", kind->word, kind->consent);
     if (!consent[0])
         return fail("nothing was typed: nothing was done");
+    if (takes_all && wipe_other_nodes(consent))
+        return 1;
     struct node_set lost;
     bool recovers = kind == kind_of("recover");
     if (recovers)

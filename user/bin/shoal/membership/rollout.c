@@ -6,6 +6,7 @@
 #include <control/running_nodes.h>
 #include <control/storage.h>
 #include <idl/cluster.h>
+#include <os/log.h>
 #include <stdio.h>
 #include <unistd.h>
 
@@ -130,6 +131,8 @@ static void renew_drain_notice(void)
 void rollout_tell_drained(void)
 {
     const char *notice = drain_notices[current_notice];
+    if (notice[0])
+        os_log_warning("%.*s", (int)strlen(notice) - 1, notice); /* the terminal may have gone */
     (void)write(STDERR_FILENO, notice, strlen(notice));
 }
 
@@ -181,6 +184,15 @@ static void greet_voters(const struct survey *s)
     (void)control_ask_each(control(), count, greet, voters);
 }
 
+/* Of an even number of voters, a drained one gives up its vote. */
+static uint32_t voters_wanted(const struct rollout *r)
+{
+    uint32_t voters = 0;
+    for (const struct cluster_node *n = r->survey.nodes->rows; n < r->survey.nodes->rows + r->survey.nodes->count; n++)
+        voters += n->voter;
+    return r->voters > 3 && r->voters % 2 == 0 && voters < r->voters ? r->voters - 1 : r->voters;
+}
+
 /* A diskless voter comes back as a learner, and has to be promoted before the next one may go. */
 static int await_voters(struct rollout *r, uint32_t node)
 {
@@ -191,13 +203,14 @@ static int await_voters(struct rollout *r, uint32_t node)
         uint64_t span_ns = shoal_now_ns() - began;
         survey_take(s);
         uint32_t heard = voters_heard_within(s, span_ns);
-        if (heard >= r->voters)
+        const uint32_t wanted = voters_wanted(r);
+        if (heard >= wanted)
             return 0;
-        if (!said && s->ready_voters < r->voters)
-            printf("node %u: waiting for %u voters to be ready\n", node, r->voters);
-        said |= s->ready_voters < r->voters;
+        if (!said && s->ready_voters < wanted)
+            printf("node %u: waiting for %u voters to be ready\n", node, wanted);
+        said |= s->ready_voters < wanted;
         if (!rollout_keep_waiting(deadline))
-            return fail("only %u of %u voters are ready; see `nodes`", heard, r->voters);
+            return fail("only %u of %u voters are ready; see `nodes`", heard, wanted);
     }
 }
 

@@ -217,6 +217,8 @@ static int upgrade_all(struct rollout *u)
         return 1;
     signal(SIGINT, interrupted);
     signal(SIGTERM, interrupted);
+    if (signal(SIGHUP, interrupted) == SIG_IGN) /* under nohup */
+        signal(SIGHUP, SIG_IGN);
     const bool includes_self = node_set_has(&u->pending, u->self);
     if (upgrade_pending(u)) {
         rollout_tell_drained();

@@ -24,20 +24,28 @@ err_t policy_list_result(err_t err)
     return err == E_NOT_FOUND || err == E_BAD_SYSCALL ? E_OK : err;
 }
 
+_Static_assert(CLUSTER_NODES_MAX <= JOB_LISTED_NODES_MAX, "a list holds every node once");
+
 err_t policy_read_nodes(struct control *c, const char *text, struct job_node_list *list)
 {
     *list = (struct job_node_list){.is_listed = strcmp(text, "all") != 0};
-    for (size_t length; list->is_listed && *text; text += length + (text[length] == ',')) {
-        char name[JOB_NAME_MAX + 1];
-        uint32_t node;
+    if (!list->is_listed || !*text)
+        return E_OK;
+    struct node_set seen = {0};
+    for (size_t length; *text; text += length + (text[length] == ',')) {
+        char word[JOB_NAME_MAX + 1];
+        struct node_set named = {0};
         length = strcspn(text, ",");
-        snprintf(name, sizeof name, "%.*s", (int)length, text);
-        if (!length || list->count == JOB_LISTED_NODES_MAX)
-            return control_fail(c, E_INVALID, "invalid nodes: expected all, or up to %u names with commas between them",
-                                JOB_LISTED_NODES_MAX);
-        if (control_node_find(c, name, &node))
+        snprintf(word, sizeof word, "%.*s", (int)length, text);
+        if (!length)
+            return control_fail(
+                c, E_INVALID, "invalid nodes: expected all, or names and ranges such as 3-40 with commas between them");
+        if (control_node_set_parse(c, word, &named))
             return E_INVALID;
-        list->numbers[list->count++] = (uint16_t)node;
+        node_set_subtract(&named, &seen);
+        node_set_unite(&seen, &named);
+        EACH_NODE_OF (node, &named)
+            list->numbers[list->count++] = (uint16_t)node;
     }
     return E_OK;
 }
