@@ -3,6 +3,7 @@
 #include "repeats.h"
 #include "server.h"
 
+#include <base/log_prefixes.h>
 #include <base/shares.h>
 #include <control/storage.h>
 #include <jobs/registration.h>
@@ -102,6 +103,8 @@ void observe_log_line(const char *text)
     } else if (begins(text, "supervisor: ") && crashed && shoal_now_ns() >= quiet_until_ns) {
         quiet_until_ns = shoal_now_ns() + REPEAT_NS;
         event_add("crash", THIS_NODE, "%s", text + strlen("supervisor: "));
+    } else if (begins(text, SPINNING_LOG_PREFIX) && is_news(text)) {
+        event_add("crash", THIS_NODE, "the server %s", text + strlen(SPINNING_LOG_PREFIX));
     } else if (begins(text, "power: the power button was pressed")) {
         event_add("power", THIS_NODE, "the power button was pressed");
     } else if (begins(text, "cluster: the log disk fails")) {

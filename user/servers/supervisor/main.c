@@ -280,6 +280,7 @@ _Noreturn void os_main(const struct startup *startup)
         .endpoint = supervisor.endpoint, .services = services, .service_count = 1, .notified = on_notified};
     err_t err = os_server_bind(&server, supervisor.notification);
     if (!err) {
+        spinning_watch();
         instances_try_start();
         take_priority();
         err = os_serve(&server);

@@ -89,6 +89,9 @@ err_t lasting_forget(struct request *r, const struct supervisor_forget_in *in, s
 err_t demand_serve(struct request *r, const struct supervisor_demand_in *in, struct supervisor_demand_out *out);
 bool instance_is_vacant(const struct instance *instance);
 
+/* spinning.c */
+void spinning_watch(void);
+
 /* setup.c */
 void setup_kernel_policy(void);
 void setup_warn_about_configuration(void);

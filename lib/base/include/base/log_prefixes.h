@@ -1,0 +1,4 @@
+/* A line of a node's log that begins like this becomes an event. */
+#pragma once
+
+#define SPINNING_LOG_PREFIX "supervisor: busy: "
