@@ -98,6 +98,27 @@ def test_a_job_has_the_right_result_after_gdb_is_killed_at_work(cluster, alice):
     assert "right sum\n" in ok(alice("job wait summing > /dev/null && job logs summing"))
 
 
+@pytest.mark.parametrize("ending", ["kill", "restart"])
+def test_a_job_survives_the_end_of_gdb_during_a_call(cluster, alice, ending):
+    """The called function waits for a file. The breakpoint is met only after gdb has ended."""
+    script = f"echo $$; until [ -e /data/{ending}.stop ]; do sleep 0.1; done; cd /; echo survived"
+    ok(alice(f"mkfifo /data/{ending}.pipe"))
+    ok(alice(f"run --job --name {ending} --node 1 --mem 256M --image debug dash -c {shlex.quote(script)}"))
+    pid = int(cluster.wait_until(lambda: ok(alice(f"job logs {ending}")), "the job to begin", HANG_S))
+    debugger = gdb(f"-p {pid}", "set breakpoint always-inserted on", "break chdir", "shell echo debugger $PPID",
+                   f'print (int)system("echo >/data/{ending}.called; cat /data/{ending}.pipe")')
+    with subprocess.Popen([*map(str, alice.ssh), f"job exec {ending} {debugger}"], stdin=subprocess.DEVNULL,
+                          stdout=subprocess.PIPE, text=True) as ssh:
+        gdb_pid = next(line for line in ssh.stdout if line.startswith("debugger")).split()[1]
+        cluster.wait_until(lambda: alice(f"ls /data/{ending}.called").returncode == 0, "the call", HANG_S)
+        if ending == "restart":
+            cluster.exec(1, "service stop process; sleep 1", HANG_S)
+        cluster.exec(1, f"kill -9 {gdb_pid}", HANG_S)
+        ssh.terminate()
+    ok(alice(f"echo >/data/{ending}.pipe"))
+    assert "survived" in said(alice, f"touch /data/{ending}.stop; job wait {ending}; job logs {ending}")
+
+
 def test_strace_follows_threads_and_children(alice):
     text = said(alice, f"{IN_IMAGE} strace -f {PROGRAM} > /dev/null 2> calls; cat calls")
     assert has_in_order(text, f'execve("{PROGRAM}"', "CLONE_THREAD", r'write(1, "scaled 2.5\n", 11', 'execve("/bin/echo"',

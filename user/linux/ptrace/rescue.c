@@ -68,6 +68,11 @@ static struct thread_registers without_debugger(const struct thread_registers *s
     return r;
 }
 
+struct thread_registers rescue_own_registers(const struct thread_registers *shown, bool is_at_trap)
+{
+    return without_debugger(shown, is_at_trap);
+}
+
 void rescue_note(const struct thread_registers *shown, bool is_at_trap, bool steps)
 {
     const struct thread_registers *given = &task.guest->registers;

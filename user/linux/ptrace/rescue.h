@@ -8,3 +8,5 @@
 void rescue_note(const struct thread_registers *shown, bool is_at_trap, bool steps);
 /* Corrects the guest's registers, or ends the process. True: the trap was the debugger's, and raises no signal. */
 bool rescue(const struct thread_registers *shown, bool is_at_trap);
+/* Where the thread would go on without the debugger, whose breakpoint it may have met. */
+struct thread_registers rescue_own_registers(const struct thread_registers *shown, bool is_at_trap);

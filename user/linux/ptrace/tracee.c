@@ -16,6 +16,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "inferior_call.h"
 #include "rescue.h"
 #include "stop_record.h"
 
@@ -57,7 +58,7 @@ static void detach(void)
     self.settings = 0;
     self.mode = TRACE_DETACH;
     self.watchpoints = (struct watchpoints){0};
-    host()->is_traced = false;
+    host()->is_traced = inferior_call_is_pending(); /* or the kernel would end the process at its return */
     host_act(HOST_REVIEW, 0);
 }
 
@@ -119,6 +120,7 @@ static int stop(struct stop *s)
     const uint64_t mask = signal_set_to_linux(task.mask_is_temporary ? task.mask_before_wait : task.mask);
     struct stop_record record = {.phase = s->phase, .info = s->info, .message = s->message, .mask = mask};
     const struct thread_registers shown = task.guest->registers;
+    const long shown_call = self.call;
     uint32_t signal = 0;
     record.watchpoints = (uint64_t)&self.watchpoints;
     vectors_save(&record.vectors);
@@ -127,14 +129,26 @@ static int stop(struct stop *s)
                                    (uint32_t)(s->event << 8 | s->signal), s->answered | TRACE_WANTS_INTERRUPT,
                                    (uint64_t)&record, sizeof record, &self.settings, &self.mode, &signal);
     registers_take(&task.guest->registers, &record.registers);
-    (void)vectors_load(&record.vectors);
+    const bool is_abandoned = err || (self.settings & TRACE_ABANDONED);
+    if (is_abandoned && inferior_call_finish(&shown, &self.call)) {
+        detach();
+        return 0;
+    }
+    const struct thread_registers own = rescue_own_registers(&shown, s->is_at_trap);
+    if (is_abandoned && task.guest->registers.rsp < shown.rsp) { /* it was about to call a function */
+        task.guest->registers = shown;
+        self.call = shown_call;
+    } else {
+        inferior_call_note(&own, shown_call);
+        (void)vectors_load(&record.vectors);
+    }
     s->info = record.info;
     if (record.mask != mask) {
         task.mask_is_temporary = false;
         signals_set_mask(signal_set_from_linux(record.mask));
     }
     bool was_breakpoint = false;
-    if (err || (self.settings & TRACE_ABANDONED))
+    if (is_abandoned)
         was_breakpoint = rescue(&shown, s->is_at_trap);
     else
         rescue_note(&shown, s->is_at_trap, self.mode == TRACE_STEP);
@@ -293,7 +307,7 @@ static void settle(uint32_t requests)
     }
     restart_or_fail(NULL);
     signals_end_wait();
-    task.is_watched = self.is_attached || self.restart_ip;
+    task.is_watched = self.is_attached || self.restart_ip || inferior_call_is_pending();
 }
 
 void tracee_deliver(int interrupted)
@@ -325,7 +339,13 @@ static bool note_watchpoints(void)
 void tracee_deliver_fault(struct linux_siginfo info)
 {
     const bool is_debug = task.guest->fault_vector == VECTOR_DEBUG, is_watched = is_debug && note_watchpoints();
+    const struct thread_registers registers = task.guest->registers;
     self.call = NO_CALL;
+    if (!self.is_attached && inferior_call_finish(&registers, &self.call)) {
+        detach();
+        settle(0);
+        return;
+    }
     if (is_watched && !(self.watchpoints.status & STATUS_STEP))
         info.code = CODE_WATCHPOINT;
     offer_signal(info, is_watched || (is_debug && self.has_stepped) ? FROM_TRACER : FROM_FAULT);
@@ -451,6 +471,7 @@ static bool follow(pid_t creator, pid_t id)
 bool tracee_begin(pid_t creator, bool is_followed)
 {
     host()->name = (uint64_t)task.name;
+    inferior_call_forget();
     self.is_attached = false;
     self.mode = TRACE_DETACH;
     self.settings = 0;
