@@ -195,22 +195,37 @@ static bool put_in_place(struct exchange *x, const char *partial, const char *pa
     return done;
 }
 
-/* The upload goes to a new file beside `path`, which replaces it only when it is complete and durable. */
+/* The name is needed for the rename. */
+static bool give_name(struct exchange *x, const char *path, int fd, char *partial)
+{
+    char *suffix = strrchr(partial, '-') + 1;
+    snprintf(suffix, strlen(suffix) + 1, "%06x", arc4random());
+    return linkat(fd, "", AT_FDCWD, partial, AT_EMPTY_PATH) == 0 || refuse_errno(x, path);
+}
+
+/* The upload goes to a new file beside `path`, which replaces it only when it is complete and durable. Until then it
+ * has no name, where the file system allows that, so that the loss of this node leaves nothing behind. */
 static bool replace(struct exchange *x, const char *path, mode_t mode, const struct stat *old,
                     struct stat *uploaded_out)
 {
     char partial[PATH_MAX + 32];
-    snprintf(partial, sizeof partial, "%.*s/partial-upload-XXXXXX", (int)(strrchr(path, '/') - path), path);
-    int fd = mkstemp(partial);
+    snprintf(partial, sizeof partial, "%.*s/", (int)(strrchr(path, '/') - path), path);
+    int fd = open(partial, O_RDWR | O_TMPFILE, 0600);
+    bool has_name = fd < 0;
+    strlcat(partial, "partial-upload-XXXXXX", sizeof partial);
+    if (has_name)
+        fd = mkstemp(partial);
     if (fd < 0)
         return refuse_errno(x, path);
     bool done = (!old || keep_owners(fd, old) || refuse_errno(x, path)) && receive_into(x, path, fd) &&
                 (fchmod(fd, mode) == 0 || refuse_errno(x, path));
+    if (done && !has_name)
+        done = has_name = give_name(x, path, fd, partial);
     done = done && (fstat(fd, uploaded_out) == 0 || refuse_errno(x, path));
     if (close(fd) != 0 && done)
         done = refuse_errno(x, path);
     done = done && put_in_place(x, partial, path);
-    if (!done)
+    if (!done && has_name)
         unlink(partial);
     return done;
 }
