@@ -319,7 +319,7 @@ static void end_environment(void)
 {
     os_handle_close(root);
     CHECK_EQUAL(world_image_users(), 0);
-    environment_reset(OWNER_ADMIN);
+    environment_reset(OWNER_ADMIN, true);
     on_host("rm -rf w tmp/w && test -z \"$(ls -A tmp/.layers)\"");
 }
 

@@ -337,3 +337,10 @@ def test_restarts(cluster, alice):
     assert (again.stdout, again.stderr) == (b"sent\n", b"")
     cluster.type(1, "service stop names\n")
     assert b"are lost" in await_login()
+
+
+def test_the_owner_learns_of_an_admins_reset(cluster, alice):
+    ok(alice("echo mine >/tmp/own"))
+    shell(cluster, "image reset alice")
+    assert b"an admin has reset your environment" in alice("true").stderr
+    assert alice("true").stderr == b""

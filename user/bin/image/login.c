@@ -36,6 +36,9 @@ static void report(uint32_t notices)
 {
     if (notices & IMAGE_NOTICE_LOST)
         warnx("a server of this node has restarted; the files that your logins wrote outside " MOUNT_DATA " are lost");
+    if (notices & IMAGE_NOTICE_RESET)
+        warnx("an admin has reset your environment on this node; the files that your logins wrote outside " MOUNT_DATA
+              " are gone");
     if (notices & IMAGE_NOTICE_SET_ASIDE)
         warnx("your default image has changed; files that could not keep their place are in " IMAGE_SET_ASIDE);
     if (notices & IMAGE_NOTICE_INCOMPLETE)

@@ -118,7 +118,7 @@ static err_t serve_reset(struct request *r, const struct images_reset_in *in, st
     uint32_t user;
     if (user_of(in->names, &user) || (in->user && in->user != user && user != OWNER_ADMIN))
         return E_ACCESS;
-    environment_reset(in->user ? in->user : user);
+    environment_reset(in->user ? in->user : user, !in->user || in->user == user);
     return E_OK;
 }
 

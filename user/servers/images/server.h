@@ -94,7 +94,7 @@ err_t environment_enter(struct content *content, handle_t names, uint32_t user, 
                         handle_t *root_out);
 enum image_temporary environment_find_temporary(uint32_t user, const char *path);
 err_t environment_update_temporary(uint32_t user, const char *path, bool copies);
-void environment_reset(uint32_t user);
+void environment_reset(uint32_t user, bool by_owner);
 /* After one of its layers has lost its last object. */
 void environment_tidy(struct environment *v);
 

@@ -105,14 +105,17 @@ static void discard_layers(const struct environment *v)
         l->is_discarded = true;
 }
 
-void environment_reset(uint32_t user)
+void environment_reset(uint32_t user, bool by_owner)
 {
     struct environment *v = lock_environment(user, false);
     (void)set_marker(user, false);
     if (!v)
         return;
+    if (by_owner)
+        v->notices = 0;
+    else if (present_layer(v))
+        v->notices = IMAGE_NOTICE_RESET;
     discard_layers(v);
-    v->notices = 0;
     tidy_and_unlock(v);
 }
 

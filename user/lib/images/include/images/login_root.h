@@ -8,9 +8,10 @@
 
 /* What has happened to an environment since the last login. */
 enum image_notice {
-    IMAGE_NOTICE_LOST = 1,      /* a server has restarted */
-    IMAGE_NOTICE_SET_ASIDE = 2, /* files of an earlier image's layer are in IMAGE_SET_ASIDE */
-    IMAGE_NOTICE_INCOMPLETE = 4 /* some of those files could not be carried over yet */
+    IMAGE_NOTICE_LOST = 1,       /* a server has restarted */
+    IMAGE_NOTICE_SET_ASIDE = 2,  /* files of an earlier image's layer are in IMAGE_SET_ASIDE */
+    IMAGE_NOTICE_INCOMPLETE = 4, /* some of those files could not be carried over yet */
+    IMAGE_NOTICE_RESET = 8       /* by an admin */
 };
 
 /* What it has at a path in /tmp, compared with the node. */
