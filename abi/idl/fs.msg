@@ -61,3 +61,5 @@ op drain 12 "Move the data of one of a node's several disks to the other stores,
 op scrubbing 13 "Whether a store that is up has yet to finish a scrub. `status` does not tell that while the store shows a repair"
   out bool is_scrubbing
   fail E_IO
+
+op await_end 14 "Never answered, so the call ends when the server does. A later call displaces it"

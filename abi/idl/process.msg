@@ -298,3 +298,15 @@ op name_space 103 "Whether such a process has this node's name space, and not on
   in  u32 pid
   out bool is_local
   fail E_NOT_FOUND, E_ACCESS, E_NOT_SUPPORTED
+
+op signal_extended 111 "As `signal`, with the detail's extension (abi/signal.h)"
+  in  i64 which
+  in  u32 number
+  in  u64 detail
+  in  u32 extension
+  fail E_NOT_FOUND, E_ACCESS, E_INVALID, E_NODE_BOUND
+
+op flock 112 "The caller has taken or released the flock of an open file in /data. If the file server ends while it is held, the user's other processes that have this open file are killed"
+  in  handle file
+  in  bool is_held
+  fail E_ACCESS, E_FULL, E_NOT_SUPPORTED

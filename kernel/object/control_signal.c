@@ -19,7 +19,8 @@ err_t control_PROCESS_SIGNAL(struct control *c)
 {
     if (!is_signal(c->a))
         return E_INVALID;
-    return signal_send(object_process(c->object), NULL, (uint32_t)c->a, c->b, c->c == SIGNAL_MERGE);
+    return signal_send(object_process(c->object), NULL, (uint32_t)c->a, (struct signal_detail){c->b, (uint32_t)c->d},
+                       c->c == SIGNAL_MERGE);
 }
 
 err_t control_PROCESS_ACTIONS(struct control *c)
@@ -94,7 +95,8 @@ err_t control_THREAD_SIGNAL(struct control *c)
         return E_GONE;
     if (!is_signal(c->a))
         return E_INVALID;
-    return signal_send(t->process, t, (uint32_t)c->a, c->b, c->c == SIGNAL_MERGE);
+    return signal_send(t->process, t, (uint32_t)c->a, (struct signal_detail){c->b, (uint32_t)c->d},
+                       c->c == SIGNAL_MERGE);
 }
 
 err_t control_THREAD_MASK(struct control *c)

@@ -74,6 +74,8 @@ err_t control_SYSTEM_DEVICE(struct control *c)
 err_t control_SYSTEM_CLOCK(struct control *c)
 {
     err_t err = c->c > 1 ? E_RANGE : realtime_adjust((int64_t)c->a, (int64_t)c->b);
+    if (err == E_OK && c->a)
+        futex_date_was_set();
     if (err == E_OK && c->c)
         arch_rtc_set((time_realtime_ns() + 500000000) / 1000000000);
     return err;

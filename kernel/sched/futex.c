@@ -1,10 +1,13 @@
 /* Futexes: threads that wait for a word of their process's memory, in buckets by process and address. */
+#include <abi/futex_date.h>
 #include <abi/futex_requeue.h>
 #include <abi/held_locks.h>
+#include <kernel/capture.h>
 #include <kernel/init.h>
 #include <kernel/lock.h>
 #include <kernel/mm.h>
 #include <kernel/process.h>
+#include <kernel/realtime.h>
 #include <kernel/sched.h>
 #include <kernel/syscall.h>
 
@@ -78,6 +81,27 @@ static err_t futex_wait(uint64_t address, uint64_t expected, uint64_t deadline)
     if (err != E_OK)
         return err;
     sched_rest(deadline);
+}
+
+static uint64_t deadline_of_date(uint64_t date_ns)
+{
+    const uint64_t today_ns = time_realtime_ns();
+    if (date_ns <= today_ns)
+        return DEADLINE_POLL;
+    if (date_ns > INT64_MAX)
+        return DEADLINE_NEVER;
+    return clock_from_node(thread_current()->process->object.budget, time_now_ns() + (date_ns - today_ns));
+}
+
+void futex_date_was_set(void)
+{
+    for (struct bucket *b = buckets; b < buckets + (1ull << bucket_bits); b++)
+        list_for_each_safe(node, &b->waiters)
+        {
+            struct thread *t = container_of(node, struct thread, wait_node);
+            if (t->arch.frame->rdi == FUTEX_OP_WAIT_DATE)
+                sched_cancel(t, E_TIMED_OUT);
+        }
 }
 
 /* Only the holder of the kernel lock may give a word `to`, for which the chosen threads wait instead of waking. */
@@ -171,6 +195,8 @@ err_t sys_futex(struct trap_frame *f)
         return E_BAD_POINTER;
     if (op == FUTEX_OP_WAIT)
         return futex_wait(address, argument, f->r10);
+    if (op == FUTEX_OP_WAIT_DATE)
+        return futex_wait(address, argument, deadline_of_date(f->r10));
     if (op == FUTEX_OP_WAKE)
         f->rdx = futex_wake(thread_current()->process, address, argument, NULL);
     else if (op == FUTEX_OP_REQUEUE && f->r8 < USER_END && f->r8 % sizeof(uint32_t) == 0)

@@ -114,7 +114,7 @@ void signal_review(struct process *p)
             continue;
         if ((pending_for(t) & t->signals.awaited) && t->state == THREAD_WAITING)
             sched_cancel(t, E_OK);
-        for (uint64_t detail;;) {
+        for (struct signal_detail detail;;) {
             const uint64_t set = pending_for(t) & ~(t->signals.mask | t->signals.awaited | caught_by(t));
             if (!set)
                 break;
@@ -131,7 +131,7 @@ void signal_review(struct process *p)
     }
 }
 
-err_t signal_send(struct process *p, struct thread *t, uint32_t number, uint64_t detail, bool merge)
+err_t signal_send(struct process *p, struct thread *t, uint32_t number, struct signal_detail detail, bool merge)
 {
     if (p->ending)
         return E_OK;
@@ -151,7 +151,7 @@ err_t signal_send(struct process *p, struct thread *t, uint32_t number, uint64_t
 err_t signal_host(struct thread *t, uint64_t action, uint64_t number, uint64_t detail)
 {
     if (action == HOST_SIGNAL && number && number < SIGNAL_COUNT)
-        return signal_send(t->process, t, (uint32_t)number, detail, false);
+        return signal_send(t->process, t, (uint32_t)number, (struct signal_detail){detail, 0}, false);
     if (action == HOST_STOP && number < SIGNAL_COUNT && (!number || (SIGNAL_BIT(number) & STOPPING)))
         set_stopped(t->process, (uint32_t)number);
     else if (action > HOST_REVIEW)
@@ -190,8 +190,12 @@ err_t signal_take(uint64_t set, uint64_t deadline_ns, uint32_t *number_out, uint
         else
             err = wait_queue_block(&alone, deadline_ns);
     }
-    if (err == E_OK)
-        *number_out = signal_dequeue(t, pending_for(t) & t->signals.awaited, detail_out);
+    if (err == E_OK) {
+        struct signal_detail detail;
+        *number_out = signal_dequeue(t, pending_for(t) & t->signals.awaited, &detail);
+        *detail_out = detail.word;
+        signal_extensions_of(t->ipc)->taken = detail.extension;
+    }
     t->signals.awaited = 0;
     signal_review(t->process);
     return err;
@@ -246,9 +250,10 @@ void signal_deliver(struct thread *t)
         if (t->in_guest)
             guest_interrupt(t);
     } else if (set && stack_good) {
-        uint64_t detail;
+        struct signal_detail detail;
         uint32_t number = signal_dequeue(t, set, &detail);
-        stack_good = enter_handler(t, number, 0, detail);
+        signal_extensions_of(t->ipc)->handled = detail.extension;
+        stack_good = enter_handler(t, number, 0, detail.word);
     }
     if (!stack_good)
         signal_end(t, EXIT_KILLED, SIGNAL_SEGV);

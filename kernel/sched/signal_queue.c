@@ -8,7 +8,7 @@
 struct queued_signal {
     struct queued_signal *next;
     const struct thread *thread; /* NULL: for any */
-    uint64_t detail;
+    struct signal_detail detail;
     uint32_t number;
 };
 
@@ -24,7 +24,7 @@ static void entry_free(struct process *p, struct queued_signal **link)
     object_dealloc(&p->object, entry, sizeof *entry);
 }
 
-err_t signal_enqueue(struct process *p, struct thread *t, uint32_t number, uint64_t detail, bool merge)
+err_t signal_enqueue(struct process *p, struct thread *t, uint32_t number, struct signal_detail detail, bool merge)
 {
     struct queued_signal **link = &p->signals.queue;
     uint32_t length = 0;
@@ -34,7 +34,7 @@ err_t signal_enqueue(struct process *p, struct thread *t, uint32_t number, uint6
         p->signals.details[arch_index_masked(number, SIGNAL_QUEUED_FIRST)] = detail;
     } else {
         for (; *link; link = &(*link)->next, length++)
-            if (merge && (*link)->number == number && (*link)->detail == detail)
+            if (merge && (*link)->number == number && (*link)->detail.word == detail.word)
                 return E_EXISTS;
         if (length == SIGNAL_QUEUE_MAX || object_alloc(&p->object, sizeof **link, link) != E_OK)
             return E_AGAIN;
@@ -51,7 +51,7 @@ static struct queued_signal **find(struct queued_signal **link, const struct thr
     return link;
 }
 
-uint32_t signal_dequeue(struct thread *t, uint64_t set, uint64_t *detail_out)
+uint32_t signal_dequeue(struct thread *t, uint64_t set, struct signal_detail *detail_out)
 {
     struct process *p = t->process;
     const uint32_t number = signal_lowest(set);
@@ -85,6 +85,7 @@ bool signal_queued(const struct process *p, uint64_t n, struct captured_signal *
     for (; entry && n; n--)
         entry = entry->next;
     if (entry)
-        *out = (struct captured_signal){entry->thread ? entry->thread->object.serial : 0, entry->detail, entry->number};
+        *out = (struct captured_signal){entry->thread ? entry->thread->object.serial : 0, entry->detail.word,
+                                        entry->number | (uint64_t)entry->detail.extension << 32};
     return entry != NULL;
 }

@@ -13,7 +13,7 @@ static void alarm_due(struct timer *timer)
     uint64_t interval = p->signals.alarm_interval_ns, now = time_now_ns();
     if (interval)
         timer_arm(timer, now + interval - (now - timer->at_ns) % interval, alarm_due);
-    signal_send(p, NULL, SIGNAL_ALRM, 0, false);
+    signal_send(p, NULL, SIGNAL_ALRM, NO_DETAIL, false);
 }
 
 void signal_alarm(struct process *p, uint64_t deadline_ns, uint64_t interval_ns)
@@ -37,7 +37,7 @@ static void check_cpu(struct timer *timer)
     }
     if (used >= s->cpu_soft_ns) {
         s->cpu_soft_ns = used + SECOND_NS;
-        signal_send(p, NULL, SIGNAL_XCPU, 0, false);
+        signal_send(p, NULL, SIGNAL_XCPU, NO_DETAIL, false);
     }
     uint64_t left = (s->cpu_soft_ns < s->cpu_hard_ns ? s->cpu_soft_ns : s->cpu_hard_ns) - used;
     if (left < SPAN_MAX_NS)
@@ -59,7 +59,7 @@ static void send_to_group(struct timer *timer)
     budget_for_each_process(p, &root_budget)
     {
         for (uint64_t rest = p->signals.group == n ? set : 0; rest; rest &= rest - 1)
-            signal_send(p, NULL, (uint32_t)__builtin_ctzll(rest), 0, false);
+            signal_send(p, NULL, (uint32_t)__builtin_ctzll(rest), NO_DETAIL, false);
     }
 }
 

@@ -1,5 +1,5 @@
 /* The real-time clock: the monotonic clock plus an offset that changes at a set rate. The node server steers it.
- * Nothing in the kernel depends on it. Callers hold the kernel lock, and readers may share it. */
+ * Only futexes wait for it. Callers hold the kernel lock, and readers may share it. */
 #include <abi/guest.h>
 #include <kernel/arch.h>
 #include <kernel/realtime.h>

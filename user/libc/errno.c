@@ -1,5 +1,6 @@
 /* From Shoal's errors to POSIX's. */
 #include <errno.h>
+#include <os/log.h>
 #include <shoal/runtime.h>
 
 #include "libc.h"
@@ -56,10 +57,21 @@ static const unsigned char numbers[E_COUNT] = {
     [E_TOO_BIG] = EFBIG,
     [E_NO_DEVICE] = ENXIO,
     [E_QUOTA] = EDQUOT,
+    [E_CANCELLED] = ECANCELED,
 };
+
+/* No errno value says this, and the wait may last hours. */
+static void explain_once(err_t err)
+{
+    static bool has_explained;
+    if (!__atomic_exchange_n(&has_explained, true, __ATOMIC_RELAXED))
+        libc_print_error(": ", os_error_text(err));
+}
 
 int libc_errno(err_t err)
 {
+    if (err == E_CHECKING)
+        explain_once(err);
     if (err == E_LOOP || err == E_FINAL_LINK)
         return ELOOP;
     return err < E_COUNT && numbers[err] ? numbers[err] : EIO;

@@ -27,6 +27,7 @@ void libc_unlock(void);
 #define E_LOOP       ((err_t)0xff00) /* links, interpreters or epoll instances nest too deeply */
 #define E_FINAL_LINK ((err_t)0xff01) /* the path ends in a symbolic link that the call does not follow */
 int libc_errno(err_t err);
+void libc_print_error(const char *what, const char *cause); /* a line on standard error, after the program's name */
 /* Sets errno and returns -1; 0 when err is E_OK. */
 int libc_result(err_t err);
 

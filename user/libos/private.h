@@ -17,3 +17,9 @@ void os_thread_begin(void);
 
 /* Renews a TREE_RENEWED tree until its control handle is closed. */
 err_t renewal_add(uint32_t node, handle_t control);
+bool renewal_is_used(uint32_t node); /* this process has started such a tree there */
+
+/* reconnect.c. A program of that other node is known to exist now. */
+void remote_note_alive(uint32_t node);
+/* Waits for the successor of that node's process server. E_GONE: the node is down, or has rebooted since that note. */
+err_t remote_service_again(uint32_t node, uint64_t deadline, handle_t *service_out);

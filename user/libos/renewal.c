@@ -129,3 +129,13 @@ err_t renewal_add(uint32_t node, handle_t control)
     os_mutex_unlock(&lock);
     return err;
 }
+
+bool renewal_is_used(uint32_t node)
+{
+    os_mutex_lock(&lock);
+    const struct renewer *r = renewing_process == os_startup()->process_id ? renewers : NULL;
+    while (r && r->node != node)
+        r = r->next;
+    os_mutex_unlock(&lock);
+    return r != NULL;
+}

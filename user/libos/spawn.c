@@ -2,6 +2,7 @@
 #include <abi/launch.h>
 #include <abi/posix.h>
 #include <base/format.h>
+#include <base/try.h>
 #include <idl/control.h>
 #include <idl/process.h>
 #include <os/account.h>
@@ -12,15 +13,6 @@
 #include <os/syscall.h>
 
 #include "private.h"
-
-/* STARTUP_CONTROL comes first because it identifies the caller, whose limits and process group the child inherits. */
-err_t os_spawn_service(uint64_t deadline, handle_t *service_out)
-{
-    handle_t own = os_startup_handle(STARTUP_CONTROL);
-    err_t err =
-        own ? os_handle_dup(own, RIGHT_CALL | RIGHT_DUP | RIGHT_TRANSFER | RIGHT_INFO, service_out) : E_NOT_SUPPORTED;
-    return err && os_startup_handle(STARTUP_SUPERVISOR) ? os_lookup("process", deadline, service_out) : err;
-}
 
 err_t os_spawn_role(struct spawn *s, bool user)
 {
@@ -238,6 +230,8 @@ err_t os_spawn(const struct spawn *s, struct spawned *spawned_out)
     err_t err = remote || s->contained ? spawn_at_once(s, plan, &spawned) : E_BAD_SYSCALL;
     if (!spawned.control && (err == E_BAD_SYSCALL || err == E_GONE)) /* the steps tolerate a dead cluster handle */
         err = spawn_in_steps(s, &plan, &spawned);
+    if (!err && remote)
+        remote_note_alive(PROCESS_ID_NODE(spawned.process_id));
     if (!err)
         *spawned_out = spawned;
     else if (spawned.control)
@@ -245,30 +239,38 @@ err_t os_spawn(const struct spawn *s, struct spawned *spawned_out)
     return err;
 }
 
-/* A local process server that was started again knows its children by number. Only for a dead handle: closing a
- * live one ends an attached child. */
-static err_t find_again(struct spawned *spawned, uint64_t deadline)
+err_t os_spawn_find_again(struct spawned *spawned, uint64_t deadline)
 {
     handle_t service, control;
-    err_t err = os_spawn_service(deadline, &service);
-    if (err)
-        return err;
-    err = process_find(service, deadline, spawned->process_id, &control);
-    os_handle_close(service);
+    err_t err;
+    bool has_restarted;
+    do {
+        if (is_remote(spawned->control))
+            TRY(remote_service_again(PROCESS_ID_NODE(spawned->process_id), deadline, &service));
+        else
+            TRY(os_spawn_service(deadline, &service));
+        err = process_find(service, deadline, spawned->process_id, &control);
+        has_restarted = err && !os_endpoint_is_alive(service);
+        os_handle_close(service);
+    } while (has_restarted);
     if (err)
         return E_GONE;
     os_handle_close(spawned->control);
     spawned->control = control;
-    return E_OK;
+    const uint32_t node = PROCESS_ID_NODE(spawned->process_id);
+    return is_remote(control) && renewal_is_used(node) ? renewal_add(node, control) : E_OK;
 }
 
 err_t os_spawn_wait(struct spawned *spawned, uint64_t deadline, struct spawn_end *end_out)
 {
+    if (is_remote(spawned->control) && os_endpoint_is_alive(spawned->control))
+        remote_note_alive(PROCESS_ID_NODE(spawned->process_id));
     for (;;) {
         err_t err = control_wait(spawned->control, deadline, &end_out->cause, &end_out->code, &end_out->detail);
-        if ((err != E_GONE && err != E_DROPPED && err != E_UNKNOWN) || is_remote(spawned->control))
+        if ((err != E_GONE && err != E_DROPPED && err != E_UNKNOWN) ||
+            (err == E_UNKNOWN && is_remote(spawned->control)))
             return err;
-        if (err == E_UNKNOWN ? os_deadline_ms(0) >= deadline : find_again(spawned, deadline) != E_OK)
+        if (err == E_UNKNOWN ? os_deadline_ms(0) >= deadline : os_spawn_find_again(spawned, deadline) != E_OK)
             return err;
     }
 }

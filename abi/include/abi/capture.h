@@ -95,8 +95,8 @@ struct captured_thread {
 };
 
 struct captured_signal {
-    uint64_t thread; /* 0: for any */
-    uint64_t detail, number;
+    uint64_t thread;         /* 0: for any */
+    uint64_t detail, number; /* the upper half of the number is the detail's extension */
 };
 
 struct captured_watch {

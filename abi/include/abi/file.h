@@ -89,4 +89,9 @@ struct watch_event {
 #define WATCH_EVENTS_MAX 128u /* in one answer */
 
 enum counter_type { COUNTER_EVENTS = 1, COUNTER_SEMAPHORE = 2, COUNTER_TIMER = 3, COUNTER_REALTIME_TIMER = 4 };
-enum timer_action { TIMER_GET = 0, TIMER_SET_AFTER = 1, TIMER_SET_AT = 2 };
+enum timer_action {
+    TIMER_GET = 0,
+    TIMER_SET_AFTER = 1,
+    TIMER_SET_AT = 2,
+    TIMER_SET_AT_UNTIL_STEP = 3 /* a step of the date makes a read fail with E_CANCELLED */
+};

@@ -120,6 +120,19 @@ static inline volatile struct signal_control *signal_control_of(struct ipc_buffe
     return (volatile struct signal_control *)((uint8_t *)ipc + SIGNAL_CONTROL_OFFSET);
 }
 
+/* Argument d of PROCESS_SIGNAL and THREAD_SIGNAL is the *extension* of the detail: 32 more bits, which are the upper
+ * half of sigqueue's value. The kernel puts them here when the thread gets the signal. */
+struct signal_extensions {
+    uint32_t handled; /* of the last signal_frame */
+    uint32_t taken;   /* of the last THREAD_TAKE_SIGNAL */
+};
+#define SIGNAL_EXTENSIONS_OFFSET 2096u
+
+static inline volatile struct signal_extensions *signal_extensions_of(struct ipc_buffer *ipc)
+{
+    return (volatile struct signal_extensions *)((uint8_t *)ipc + SIGNAL_EXTENSIONS_OFFSET);
+}
+
 #define PROCESS_NOTE_WORDS 3
 
 struct process_state {

@@ -194,6 +194,7 @@ void thread_release(struct thread *t); /* for the reaper: gives back all but the
 void thread_kill(struct thread *t);    /* it ends as soon as it can; at once if it never ran */
 _Noreturn void thread_exit(void);      /* the current thread */
 void futex_release_held(void);         /* the current thread's; see abi/held_locks.h */
+void futex_date_was_set(void);         /* ends the waits for a date */
 void thread_priority(struct thread *t, uint32_t priority);
 err_t thread_affinity(struct thread *t, struct cpu_mask mask); /* E_RANGE: it has no CPU of this machine */
 /* `t` runs here, and has just taken that many new pages. Also for a sharer of the kernel lock. */

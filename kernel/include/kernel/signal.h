@@ -9,10 +9,16 @@
 struct thread;
 struct notification;
 
+struct __attribute__((packed)) signal_detail {
+    uint64_t word;
+    uint32_t extension;
+};
+#define NO_DETAIL ((struct signal_detail){0})
+
 struct process_signals {
     uint64_t pending, ignored, caught, on_stack;
     uint64_t entry;
-    uint64_t details[SIGNAL_QUEUED_FIRST];
+    struct signal_detail details[SIGNAL_QUEUED_FIRST];
     struct queued_signal *queue; /* oldest first */
     uint32_t stop_signal, stop_changes;
     struct notification *group; /* holds a reference */
@@ -29,7 +35,7 @@ struct thread_signals {
 };
 
 /* `t` NULL: for any thread of the process. E_AGAIN: the queue is full. `merge`: see SIGNAL_MERGE. */
-err_t signal_send(struct process *p, struct thread *t, uint32_t number, uint64_t detail, bool merge);
+err_t signal_send(struct process *p, struct thread *t, uint32_t number, struct signal_detail detail, bool merge);
 err_t signal_host(struct thread *t, uint64_t action, uint64_t number, uint64_t detail); /* enum host_action */
 /* Acts on pending signals after a mask, an action or the set of threads has changed. */
 void signal_review(struct process *p);
@@ -43,9 +49,9 @@ void signal_end(struct thread *t, uint32_t cause, uint32_t code); /* its process
 bool signal_fault(enum fault_kind kind, uint64_t address);
 
 /* ---- what is pending ---- */
-err_t signal_enqueue(struct process *p, struct thread *t, uint32_t number, uint64_t detail, bool merge);
+err_t signal_enqueue(struct process *p, struct thread *t, uint32_t number, struct signal_detail detail, bool merge);
 /* Removes the lowest of `set`, all of which are pending for `t`. */
-uint32_t signal_dequeue(struct thread *t, uint64_t set, uint64_t *detail_out);
+uint32_t signal_dequeue(struct thread *t, uint64_t set, struct signal_detail *detail_out);
 /* `only`: a thread that ends; NULL: for the process and all threads. */
 void signal_discard(struct process *p, const struct thread *only, uint64_t set);
 

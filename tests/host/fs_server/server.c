@@ -207,3 +207,8 @@ bool os_group_has_member(handle_t cluster, uint32_t group, uint32_t user)
 {
     return false;
 }
+
+bool disk_is_being_checked(void)
+{
+    return false;
+}

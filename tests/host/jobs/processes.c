@@ -437,5 +437,7 @@ void os_spawn_fd(struct spawn *s, uint32_t fd, handle_t file) { s->handles[START
 err_t shoal_data_service(handle_t *service_out) { return os_create(HANDLE_NONE, OBJECT_ENDPOINT, 0, 0, 0, service_out); }
 handle_t shoal_fd_handle(int fd) { return HANDLE_NONE; }
 void shoal_net_refuse(void) {}
+bool os_endpoint_is_alive(handle_t endpoint) { return true; }
+err_t os_spawn_find_again(struct spawned *spawned, uint64_t deadline) { return E_GONE; }
 int image_sweep(uint32_t store, bool (*is_used)(const char *hash, void *context), void *context) { return 0; }
 // clang-format on

@@ -11,6 +11,7 @@
 #include <kernel/capture.h>
 #include <kernel/lock.h>
 #include <kernel/mm_init.h>
+#include <kernel/realtime.h>
 #include <kernel/system.h>
 #include <kernel/topology.h>
 #include <setjmp.h>
@@ -208,6 +209,17 @@ void call_init(struct call *c, const struct call_owner *owner, void *context) {}
 void trace(uint32_t event, uint64_t a, uint64_t b) {}
 
 /* No Memory is a cache. */
+/* No thread here waits for a date. */
+uint64_t time_realtime_ns(void)
+{
+    abort();
+}
+
+uint64_t time_now_ns(void)
+{
+    abort();
+}
+
 bool pager_await(void)
 {
     return false;

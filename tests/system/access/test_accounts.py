@@ -90,7 +90,7 @@ def test_only_its_owner_signals_a_process(cluster, alice, bob, user):
 
 
 def test_a_session_ends_after_a_restart_of_the_process_server(cluster, alice):
-    assert cluster.ssh(1, "service stop process; exit 7").returncode in (7, 255)  # the status can be lost
+    assert cluster.ssh(1, "service stop process; exit 7").returncode == 7
     cluster.wait_until(lambda: alice("on 2 on 1 true").returncode == 0, "the process server is back", HANG_S)
 
 

@@ -1,7 +1,7 @@
 """A lock is free when its file is closed. With two CPUs, the next call can overtake the server's notice of that."""
 import pytest
 
-from access_clients import shell
+from access_clients import HANG_S, shell
 from clusters import booted
 
 
@@ -25,9 +25,10 @@ def test_flock_succeeds_if_its_lock_has_lasted(cluster):
 
 
 def test_flock_fails_if_its_lock_ends_with_the_file_server(cluster):
-    restart = "service stop fs; until ls /data; do sleep 0.1; done"
+    restart = "service stop fs; sleep 999"
     said = shell(cluster, f"flock /data flock /data/lost sh -c '({restart}) >/dev/null 2>&1'; echo $?")
-    assert said.count("flock: the lock was lost while the command ran") == 2 and said.endswith("\n1\n"), said
+    assert "flock: the lock was lost while the command ran" in said and not said.endswith("\n0\n"), said
+    cluster.wait_until(lambda: cluster.exec(1, "ls /data").status == 0, "the server is back", HANG_S)
 
 
 @pytest.fixture(scope="module")

@@ -154,11 +154,14 @@ def test_the_log_tells_of_one_process(shared):
     assert "'test_basic'" in text(shared, 1, f"log {numbers[0][1]}")
 
 
-@pytest.mark.parametrize("command", ["shared_input write | {readers}", "shared_input write > /tmp/blocks; {readers} < /tmp/blocks"])
-def test_input_that_was_read_ahead_is_given_back(shared, command):
+def test_a_far_reader_of_a_file_sees_earlier_writes(shared):
+    assert text(shared, 1, "shared_input write > /tmp/blocks; (on 3 shared_input read && shared_input rest) < /tmp/blocks") == ""
+    assert text(shared, 1, "on 3 wrong_values overwritten /tmp/blocks; rm /tmp/blocks") == "new\n"
+
+
+def test_input_that_was_read_ahead_is_given_back(shared):
     before = frames_from_reader(shared)
-    result = shared.exec(1, command.format(readers="(on 3 shared_input read && shared_input rest)"), limit=300)
-    shared.exec(1, "rm -f /tmp/blocks")
+    result = shared.exec(1, "shared_input write | (on 3 shared_input read && shared_input rest)", limit=300)
     assert (result.status, result.text) == (0, "")
     assert frames_from_reader(shared) - before < READS * 0.8
 

@@ -246,7 +246,7 @@ static void restore_signals(const struct captured_process *p)
     must(kernel(OP_RESTORE_PROCESS, restored(p->serial), (uint64_t)p, 0, 0).err, "restore a process");
     IMAGE_EACH (const struct captured_signal, s, RECORD_SIGNAL, p->serial)
         must(os_control(restored(s->thread ? s->thread : p->serial), s->thread ? OP_THREAD_SIGNAL : OP_PROCESS_SIGNAL,
-                        s->number, s->detail, 0, 0)
+                        (uint32_t)s->number, s->detail, 0, s->number >> 32)
                  .err,
              "restore a signal");
 }

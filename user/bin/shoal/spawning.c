@@ -346,7 +346,14 @@ int allow_run(int argc, char **argv)
 
 /* ---- other nodes ---- */
 
+/* A node that is up and has no process server is restarting it. */
 err_t node_processes(uint32_t node, handle_t *service)
 {
-    return control_process_service(control(), node, service);
+    enum { PAUSE_US = 100000 };
+    for (struct cluster_node row;; usleep(PAUSE_US)) {
+        const err_t err = control_process_service(control(), node, service);
+        if ((err != E_NOT_FOUND && err != E_GONE) || control_node_read(control()->cluster, soon(), node, &row) ||
+            row.state != CONTROL_NODE_UP)
+            return err;
+    }
 }

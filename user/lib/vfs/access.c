@@ -15,6 +15,8 @@ static bool is_member(uint32_t user, uint32_t group)
 /* Any other id is only a number, which an owner may choose. */
 static bool is_closed_to(uint32_t user, uint32_t group)
 {
+    if (user_is_account(group))
+        return user && user != group;
     return user && id_is_group(group) && !is_member(user, group);
 }
 

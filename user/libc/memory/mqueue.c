@@ -252,8 +252,7 @@ static void notify(const struct visit *v)
     struct queue *q = v->queue;
     if (has_request(v)) {
         ids_exempt(true);
-        (void)shoal_signal_send(q->notified, q->signal,
-                                signal_queued_detail(q->notified, SIGNAL_OWN_MESSAGE, q->value));
+        (void)signal_send_value(q->notified, q->signal, SIGNAL_OWN_MESSAGE, q->value);
         ids_exempt(false);
     }
     q->notified = 0;

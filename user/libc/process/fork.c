@@ -5,6 +5,7 @@
 #include <idl/process.h>
 #include <malloc.h>
 #include <os/pids.h>
+#include <os/spawn.h>
 #include <pthread.h>
 #include <shoal/process_state.h>
 #include <shoal/runtime.h>
@@ -43,6 +44,20 @@ err_t child_create(struct new_child *out)
     if (!err)
         out->startup_id = os_pid_for_startup(out->pid);
     return err;
+}
+
+/* A server that has stored the child's pid in its note has passed the child on to its successor. */
+err_t child_attach(const struct new_child *child, handle_t process, handle_t thread)
+{
+    struct process_state state = {0};
+    const err_t err = process_attach(child->self, DEADLINE_NEVER, process, thread);
+    if (!err || os_endpoint_is_alive(child->self))
+        return err;
+    os_control(process, OP_PROCESS_STATE, (uint64_t)&state, 0, 0, 0);
+    if ((uint32_t)state.note[0] != child->pid)
+        return err;
+    os_control(thread, OP_THREAD_START, 0, 0, 0, 0); /* unless that server has done so */
+    return E_OK;
 }
 
 void child_close(const struct new_child *child)
@@ -90,7 +105,7 @@ static err_t start_child(const struct new_child *child, handle_t process, handle
 {
     limits_apply(process);
     os_control(thread, OP_THREAD_PRIORITY, PRIORITY_NORMAL, 0, 0, 0); /* a server's own may be higher */
-    err_t err = process_attach(child->self, DEADLINE_NEVER, process, thread);
+    err_t err = child_attach(child, process, thread);
     if (err)
         os_control(process, OP_PROCESS_KILL, EXIT_KILLED, SIGKILL, 0, 0);
     os_handle_close(process);
@@ -134,7 +149,12 @@ static pid_t fork_held(const struct clone_loan *loan)
 static pid_t fork_plain(const struct clone_loan *loan)
 {
     signals_hold();
-    pid_t pid = fork_held(loan);
+    pid_t pid;
+    handle_t server;
+    do {
+        server = libc_process_server();
+        pid = fork_held(loan);
+    } while (pid < 0 && process_server_has_restarted(server));
     signals_release();
     return pid;
 }

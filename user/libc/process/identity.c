@@ -5,6 +5,7 @@
 #include <os/account.h>
 #include <os/pids.h>
 #include <os/service.h>
+#include <os/spawn.h>
 #include <shoal/runtime.h>
 #include <unistd.h>
 
@@ -18,31 +19,6 @@ pid_t getpid(void)
     return (pid_t)PID_OF(os_startup()->process_id);
 }
 
-static bool is_alive(handle_t endpoint)
-{
-    handle_t copy;
-    return os_handle_dup(endpoint, 0, &copy) == E_OK && os_handle_close(copy) == E_OK;
-}
-
-/* The supervisor may hand out a dead server's endpoint until it has noticed the exit. */
-static err_t introduce(handle_t *self_out)
-{
-    enum { TRIES = 50, PAUSE_MS = 20 };
-    uint32_t never_woken = 0;
-    handle_t service;
-    err_t err = E_GONE;
-    for (int tries = 0; err == E_GONE && tries < TRIES; tries++) {
-        if (tries)
-            os_futex_wait(&never_woken, 0, os_deadline_ms(PAUSE_MS));
-        err = os_lookup("process", DEADLINE_NEVER, &service);
-        if (err)
-            continue;
-        err = process_introduce(service, DEADLINE_NEVER, (uint32_t)getpid(), os_process(), self_out);
-        os_handle_close(service);
-    }
-    return err;
-}
-
 /* A service leads a session, and the terminal of its manifest controls it unless that carries a binary protocol. */
 static void acquire_given_terminal(void)
 {
@@ -54,13 +30,18 @@ static void acquire_given_terminal(void)
 
 handle_t libc_process_server(void)
 {
-    handle_t known = os_startup_handle(STARTUP_CONTROL), fresh;
-    if (!os_startup_handle(STARTUP_SUPERVISOR) || is_alive(known) || introduce(&fresh))
+    const handle_t known = os_startup_handle(STARTUP_CONTROL);
+    if ((known ? os_endpoint_is_alive(known) : !os_startup_handle(STARTUP_SUPERVISOR)) ||
+        os_process_introduce(DEADLINE_NEVER))
         return known;
-    os_startup_set(STARTUP_CONTROL, fresh);
     if (!known)
         acquire_given_terminal();
-    return fresh;
+    return os_startup_handle(STARTUP_CONTROL);
+}
+
+bool process_server_has_restarted(handle_t used)
+{
+    return libc_process_server() != used;
 }
 
 handle_t shoal_process_server(void)
@@ -151,59 +132,80 @@ pid_t setsid(void)
     return process_result(process_new_session(libc_process_server(), DEADLINE_NEVER)) ? -1 : getpid();
 }
 
-static err_t send_to_node(pid_t which, uint32_t number, uint64_t detail)
+struct sending {
+    pid_t which;
+    uint32_t number;
+    uint64_t detail;
+    uint32_t extension;
+};
+
+/* A node of release 0.7 carries no extension. */
+static err_t ask_server(handle_t server, uint64_t deadline, const struct sending *s)
+{
+    err_t err = E_BAD_SYSCALL;
+    if (s->extension)
+        err = process_signal_extended(server, deadline, s->which, s->number, s->detail, s->extension);
+    if (err != E_BAD_SYSCALL)
+        return err;
+    return process_signal(server, deadline, s->which, s->number, s->detail);
+}
+
+static err_t send_to_node(const struct sending *s)
 {
     handle_t service, cluster = os_startup_handle(STARTUP_CLUSTER);
     uint64_t deadline = os_deadline_ms(REMOTE_MS);
-    uint32_t node = PROCESS_ID_NODE(os_pid_process(cluster, deadline, (uint32_t)(which < 0 ? -which : which)));
+    uint32_t node = PROCESS_ID_NODE(os_pid_process(cluster, deadline, (uint32_t)(s->which < 0 ? -s->which : s->which)));
     if (!node_number_is_valid(node))
         return E_NOT_FOUND;
     if (!cluster)
         return E_ACCESS;
     TRY(os_node_processes(cluster, deadline, node, &service));
-    err_t err = process_signal(service, deadline, which, number, detail);
+    err_t err = ask_server(service, deadline, s);
     os_handle_close(service);
     return err;
 }
 
-static err_t send_signal(pid_t which, uint32_t number, uint64_t detail)
+static err_t send_signal(const struct sending *s)
 {
-    if (which == getpid())
-        return number ? os_control(os_process(), OP_PROCESS_SIGNAL, number, detail, 0, 0).err : E_OK;
-    if (which == INT32_MIN)
+    if (s->which == getpid())
+        return s->number ? os_control(os_process(), OP_PROCESS_SIGNAL, s->number, s->detail, 0, s->extension).err
+                         : E_OK;
+    if (s->which == INT32_MIN)
         return E_NOT_FOUND;
     ids_publish();
-    err_t err = process_signal(libc_process_server(), DEADLINE_NEVER, which, number, detail);
+    err_t err = ask_server(libc_process_server(), DEADLINE_NEVER, s);
     if (err != E_NODE_BOUND)
         return err;
-    return send_to_node(which, number, detail);
+    return send_to_node(s);
 }
 
-int shoal_signal_send(pid_t which, int number, uint64_t detail)
+int shoal_signal_send_extended(pid_t which, int number, uint64_t detail, uint32_t extension)
 {
     if (number < 0 || number >= SIGNAL_COUNT)
         return libc_fail(EINVAL);
-    const err_t err = send_signal(which, (uint32_t)number, detail);
+    const err_t err = send_signal(&(struct sending){which, (uint32_t)number, detail, extension});
     signal_sent();
     return process_result(err == E_FULL ? E_AGAIN : err);
 }
 
-uint64_t signal_queued_detail(pid_t to, uint32_t reason, union sigval value)
+int shoal_signal_send(pid_t which, int number, uint64_t detail)
 {
-    return to == getpid() ? signal_own_detail(reason, (uint64_t)value.sival_ptr)
-                          : SIGNAL_DETAIL(getpid() | SIGNAL_QUEUED, value.sival_int);
+    return shoal_signal_send_extended(which, number, detail, 0);
 }
 
-static int send_to_program(pid_t which, int number, uint64_t detail)
+int signal_send_value(pid_t to, int number, uint32_t reason, union sigval value)
 {
-    if (number == SIGNAL_CANCEL)
-        return libc_fail(EINVAL);
-    return shoal_signal_send(which, number, detail);
+    const uint64_t bits = (uint64_t)value.sival_ptr;
+    const uint64_t detail =
+        to == getpid() ? signal_own_detail(reason, bits) : SIGNAL_DETAIL(getpid() | SIGNAL_QUEUED, bits);
+    return shoal_signal_send_extended(to, number, detail, (uint32_t)(bits >> 32));
 }
 
 int kill(pid_t pid, int number)
 {
-    return send_to_program(pid, number, SIGNAL_DETAIL(getpid(), 0));
+    if (number == SIGNAL_CANCEL)
+        return libc_fail(EINVAL);
+    return shoal_signal_send(pid, number, SIGNAL_DETAIL(getpid(), 0));
 }
 
 int killpg(pid_t group, int number)
@@ -217,5 +219,7 @@ int sigqueue(pid_t pid, int number, union sigval value)
 {
     if (pid <= 0)
         return libc_fail(ESRCH);
-    return send_to_program(pid, number, signal_queued_detail(pid, SIGNAL_OWN_QUEUE, value));
+    if (number == SIGNAL_CANCEL)
+        return libc_fail(EINVAL);
+    return signal_send_value(pid, number, SIGNAL_OWN_QUEUE, value);
 }

@@ -81,7 +81,9 @@ static inline bool signal_is_valid(int number)
 }
 
 /* Of a signal with a value, for process `to`. Only a signal to this process carries all of a pointer, and `reason`. */
-uint64_t signal_queued_detail(pid_t to, uint32_t reason, union sigval value);
+/* Whether a successor has replaced the server of that handle. Blocks while there is none. */
+bool process_server_has_restarted(handle_t used);
+int signal_send_value(pid_t to, int number, uint32_t reason, union sigval value);
 /* After this process has sent a signal: it may be pending here, and a signalfd must be readable at once. */
 void signal_sent(void);
 void signal_catch_cancel(void (*handler)(int));
@@ -164,6 +166,8 @@ struct new_child {
     handle_t budget, self;
 };
 extern uint64_t fork_count; /* calls of fork so far, those of ancestors included */
+/* Starts it. The server may restart meanwhile: after an error the child has never run. */
+err_t child_attach(const struct new_child *child, handle_t process, handle_t thread);
 err_t child_create(struct new_child *out);
 void child_close(const struct new_child *child);
 

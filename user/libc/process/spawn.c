@@ -100,7 +100,7 @@ static err_t start(const struct spawning *s, const struct new_child *child, stru
     if (!err)
         err = os_control(p->loaded.thread, OP_THREAD_REGISTERS, (uint64_t)&first, true, 0, 0).err;
     if (!err)
-        err = process_attach(child->self, DEADLINE_NEVER, p->loaded.process, p->loaded.thread);
+        err = child_attach(child, p->loaded.process, p->loaded.thread);
     if (err) {
         os_load_abandon(&p->loaded);
         return err;
@@ -109,9 +109,8 @@ static err_t start(const struct spawning *s, const struct new_child *child, stru
     return os_handle_close(p->loaded.process);
 }
 
-static int try_path(const char *path, void *context)
+static int try_once(const char *path, struct spawning *s)
 {
-    struct spawning *s = context;
     struct new_child child;
     struct program p;
     err_t err = child_create(&child);
@@ -125,6 +124,16 @@ static int try_path(const char *path, void *context)
     program_free(&p);
     child_close(&child);
     return program_errno(err);
+}
+
+static int try_path(const char *path, void *context)
+{
+    for (;;) {
+        const handle_t server = libc_process_server();
+        const int error = try_once(path, context);
+        if (!error || !process_server_has_restarted(server))
+            return error;
+    }
 }
 
 static int spawn(pid_t *pid, struct program_request request, bool search, const posix_spawn_file_actions_t *actions,

@@ -76,7 +76,7 @@ static int wait_for(pid_t which, int options, struct change *out)
         blocking_begin();
         err = process_collect(server, DEADLINE_NEVER, which, asked, &out->pid, &out->cause, &out->code, &out->usage,
                               sizeof out->usage, NULL);
-    } while (blocking_end(err) || (err == E_GONE && libc_process_server() != server));
+    } while (blocking_end(err) || (err && process_server_has_restarted(server)));
     if (!err && out->pid)
         trust_end_all();
     if (!err && !(options & WNOWAIT) && out->cause != CHANGE_STOPPED && out->cause != CHANGE_CONTINUED)

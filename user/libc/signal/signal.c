@@ -151,7 +151,7 @@ int sigaltstack(const stack_t *stack, stack_t *before)
 
 /* ---- running handlers ---- */
 
-void shoal_signal_describe(siginfo_t *info, int number, uint64_t detail)
+static void describe(siginfo_t *info, int number, uint64_t detail, uint32_t extension)
 {
     uint32_t sender = (uint32_t)detail, value = (uint32_t)(detail >> 32);
     *info = (siginfo_t){.si_signo = number,
@@ -172,6 +172,13 @@ void shoal_signal_describe(siginfo_t *info, int number, uint64_t detail)
     } else if (number == SIGCHLD && value) {
         child_describe(info, value >> 8, value & 0xff);
     }
+    if (extension && info->si_code != SI_TIMER && (signal_is_own(detail) || sender & SIGNAL_QUEUED))
+        info->si_value.sival_ptr = (void *)((uint64_t)extension << 32 | value);
+}
+
+void shoal_signal_describe(siginfo_t *info, int number, uint64_t detail)
+{
+    describe(info, number, detail, signal_extensions_of(os_ipc_buffer())->taken);
 }
 
 static void describe_fault(siginfo_t *info, const struct signal_frame *frame)
@@ -186,14 +193,14 @@ static void describe_fault(siginfo_t *info, const struct signal_frame *frame)
                         .si_addr = (void *)(access ? frame->detail : frame->registers.rip)};
 }
 
-static void call_with_info(const struct sigaction *action, struct signal_frame *frame)
+static void call_with_info(const struct sigaction *action, struct signal_frame *frame, uint32_t extension)
 {
     siginfo_t info;
     ucontext_t context = {.uc_sigmask = frame->mask};
     if (frame->fault)
         describe_fault(&info, frame);
     else
-        shoal_signal_describe(&info, (int)frame->number, frame->detail);
+        describe(&info, (int)frame->number, frame->detail, extension);
     sigaltstack(NULL, &context.uc_stack);
     memcpy(&context.uc_mcontext, &frame->registers, sizeof frame->registers);
     action->sa_sigaction(info.si_signo, &info, &context);
@@ -202,14 +209,14 @@ static void call_with_info(const struct sigaction *action, struct signal_frame *
 }
 
 /* The interrupted code may be composing or decoding a message, and the handler may make calls of its own. */
-static void call_keeping_message(const struct sigaction *action, struct signal_frame *frame)
+static void call_keeping_message(const struct sigaction *action, struct signal_frame *frame, uint32_t extension)
 {
     struct ipc_buffer *ipc = os_ipc_buffer();
     uint8_t header[offsetof(struct ipc_buffer, reserved)], bytes[IPC_BYTES_MAX];
     memcpy(header, ipc, sizeof header);
     memcpy(bytes, ipc->bytes, sizeof bytes);
     if (action->sa_flags & SA_SIGINFO)
-        call_with_info(action, frame);
+        call_with_info(action, frame, extension);
     else
         action->sa_handler((int)frame->number);
     memcpy(ipc, header, sizeof header);
@@ -219,6 +226,7 @@ static void call_keeping_message(const struct sigaction *action, struct signal_f
 void signal_dispatch(struct signal_frame *frame)
 {
     int number = (int)frame->number, error = errno;
+    const uint32_t extension = signal_extensions_of(os_ipc_buffer())->handled; /* while all signals are blocked */
     uint32_t earlier = handlers_run;
     struct sigaction action = frame->fault ? actions[number] : exchange(number, NULL); /* a fault may hold the lock */
     if (action.sa_handler == SIG_DFL && !frame->fault) /* another thread has just changed it */
@@ -231,7 +239,7 @@ void signal_dispatch(struct signal_frame *frame)
     signals_mask(UINT64_MAX, frame->mask | (action.sa_mask & USER_SIGNALS) |
                                  (action.sa_flags & SA_NODEFER ? 0 : SIGNAL_BIT(number)));
     earlier |= handlers_run; /* of handlers that the new mask let in */
-    call_keeping_message(&action, frame);
+    call_keeping_message(&action, frame, extension);
     if (number != SIGNAL_CANCEL)
         handlers_run = earlier | HANDLER_RAN | (action.sa_flags & SA_RESTART ? 0 : HANDLER_INTERRUPTS);
     errno = error;
@@ -298,11 +306,16 @@ void signal_sent(void)
         signalfds_update();
 }
 
-int shoal_signal_thread(handle_t thread, int number, uint64_t detail)
+int shoal_signal_thread_extended(handle_t thread, int number, uint64_t detail, uint32_t extension)
 {
-    const err_t err = os_control(thread, OP_THREAD_SIGNAL, (uint64_t)number, detail, 0, 0).err;
+    const err_t err = os_control(thread, OP_THREAD_SIGNAL, (uint64_t)number, detail, 0, extension).err;
     signal_sent();
     return err == E_GONE ? libc_fail(ESRCH) : libc_result(err == E_FULL ? E_AGAIN : err);
+}
+
+int shoal_signal_thread(handle_t thread, int number, uint64_t detail)
+{
+    return shoal_signal_thread_extended(thread, number, detail, 0);
 }
 
 int raise(int number)

@@ -111,16 +111,15 @@ uint64_t deadline_of(clockid_t clock, const struct timespec *until)
         return DEADLINE_NEVER;
     uint64_t ns = (uint64_t)until->tv_sec * NS_PER_S + (uint64_t)until->tv_nsec;
     if (clock != CLOCK_REALTIME)
-        return ns;
-    uint64_t real = os_clock(CLOCK_ID_REALTIME_NS), now = os_clock(CLOCK_ID_MONOTONIC_NS);
-    return ns <= real ? now : now + (ns - real);
+        return ns < DEADLINE_DATE ? ns : DEADLINE_NEVER;
+    return ns < DEADLINE_NEVER - DEADLINE_DATE ? DEADLINE_DATE + ns : DEADLINE_NEVER;
 }
 
 uint64_t deadline_after(const struct timespec *span)
 {
     uint64_t now = os_clock(CLOCK_ID_MONOTONIC_NS), length = deadline_of(CLOCK_MONOTONIC, span);
     volatile struct host_control *host = host_control_of(os_ipc_buffer());
-    const uint64_t deadline = length > UINT64_MAX - now ? DEADLINE_NEVER : now + length;
+    const uint64_t deadline = length >= DEADLINE_DATE - now ? DEADLINE_NEVER : now + length;
     return host->last_deadline = host->resumed_deadline ? host->resumed_deadline : deadline;
 }
 

@@ -64,11 +64,8 @@ LINUX_CALL(timerfd_create, int clock, int flags)
 
 LINUX_CALL(timerfd_settime, int fd, int flags, const struct itimerspec *setting, struct itimerspec *before)
 {
-    enum { CANCEL_ON_SET = 2 };
-    if (flags & CANCEL_ON_SET)
-        unsupported(0, "ignored flag", CANCEL_ON_SET);
     const struct itimerspec wanted = *IN(setting);
-    return result(timerfd_settime(fd, flags & ~CANCEL_ON_SET, &wanted, OUT_OPTIONAL(before)));
+    return result(timerfd_settime(fd, flags, &wanted, OUT_OPTIONAL(before)));
 }
 
 LINUX_CALL(timerfd_gettime, int fd, struct itimerspec *setting)

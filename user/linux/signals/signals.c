@@ -210,7 +210,7 @@ struct linux_siginfo siginfo_to_linux(const siginfo_t *info)
         out.status = info->si_code == CLD_EXITED ? info->si_status : signal_to_linux(info->si_status);
     } else if (info->si_code == SI_QUEUE) {
         out.code = LINUX_SI_QUEUE;
-        out.value = (uint32_t)info->si_value.sival_int;
+        out.value = (uint64_t)info->si_value.sival_ptr;
     } else {
         out.code = info->si_code == SI_KERNEL ? LINUX_SI_KERNEL : LINUX_SI_USER;
     }
@@ -229,12 +229,11 @@ struct linux_siginfo signal_describe_linux(int number, uint64_t detail)
                                 .code = -(int)signal_own_reason(detail),
                                 .pid = getpid(),
                                 .uid = getuid(),
-                                .value = signal_own_value(detail)};
+                                .value = (uint64_t)info.si_value.sival_ptr};
     if (out.code == LINUX_SI_TIMER) {
-        const int overruns = timer_getoverrun(out.value);
-        out.pid = (int)out.value;
+        const int overruns = timer_getoverrun(signal_own_value(detail));
+        out.pid = (int)signal_own_value(detail);
         out.uid = overruns > 0 ? (unsigned)overruns : 0;
-        out.value = (uint64_t)info.si_value.sival_ptr;
     }
     return out;
 }
@@ -253,11 +252,13 @@ static long send_to_other(pid_t process, pid_t id, int number, uint64_t detail)
     return sent == -ESRCH && process == id ? result(shoal_signal_send(id, number, detail)) : sent;
 }
 
-static long send_to_thread(pid_t process, pid_t id, int signal, uint64_t detail)
+static long send_to_thread(pid_t process, pid_t id, int signal, uint64_t detail, uint32_t extension)
 {
     const int number = signal_from_linux(signal);
     if (process <= 0 || id <= 0 || (number && !is_signal(number)))
         return -EINVAL;
+    if (process != getpid() && extension)
+        return unsupported(EOVERFLOW, "a value of 64 bits for another process's thread", 0);
     if (process != getpid())
         return send_to_other(process, id, number, detail);
     runtime_lock();
@@ -266,27 +267,27 @@ static long send_to_thread(pid_t process, pid_t id, int signal, uint64_t detail)
     if (!target)
         outcome = -ESRCH;
     else if (number)
-        outcome = result(shoal_signal_thread(target->thread, number, detail));
+        outcome = result(shoal_signal_thread_extended(target->thread, number, detail, extension));
     runtime_unlock();
     return outcome;
 }
 
-static long send_to_processes(pid_t which, int signal, uint64_t detail)
+static long send_to_processes(pid_t which, int signal, uint64_t detail, uint32_t extension)
 {
     if (which > 0 && which != getpid() && !process_of_thread(which))
         which = getpid();
-    return result(shoal_signal_send(which, signal_from_linux(signal), detail));
+    return result(shoal_signal_send_extended(which, signal_from_linux(signal), detail, extension));
 }
 
 LINUX_CALL(kill, pid_t pid, int signal)
 {
-    return send_to_processes(pid, signal, SIGNAL_DETAIL(getpid(), 0));
+    return send_to_processes(pid, signal, SIGNAL_DETAIL(getpid(), 0), 0);
 }
 
 LINUX_CALL(tgkill, pid_t pid, pid_t thread, int signal)
 {
     return send_to_thread(pid, thread, signal,
-                          pid == getpid() ? signal_own_detail(-LINUX_SI_TKILL, 0) : SIGNAL_DETAIL(getpid(), 0));
+                          pid == getpid() ? signal_own_detail(-LINUX_SI_TKILL, 0) : SIGNAL_DETAIL(getpid(), 0), 0);
 }
 
 LINUX_CALL(tkill, pid_t thread, int signal)
@@ -295,7 +296,11 @@ LINUX_CALL(tkill, pid_t thread, int signal)
     return sent == -ESRCH && thread != getpid() ? linux_tgkill(thread, thread, signal) : sent;
 }
 
-/* A value that goes to another process keeps its low 32 bits. */
+static uint32_t extension_of(const struct linux_siginfo *info)
+{
+    return info->code < 0 ? (uint32_t)(info->value >> 32) : 0;
+}
+
 static uint64_t detail_of(pid_t pid, const struct linux_siginfo *info)
 {
     if (pid == getpid() && info->code < 0 && info->code != LINUX_SI_TIMER && -info->code < SIGNAL_OWN_INPUT)
@@ -309,12 +314,12 @@ LINUX_CALL(rt_sigqueueinfo, pid_t pid, int signal, const struct linux_siginfo *i
 {
     if (pid <= 0)
         return -ESRCH;
-    return send_to_processes(pid, signal, detail_of(pid, IN(info)));
+    return send_to_processes(pid, signal, detail_of(pid, IN(info)), extension_of(IN(info)));
 }
 
 LINUX_CALL(rt_tgsigqueueinfo, pid_t pid, pid_t thread, int signal, const struct linux_siginfo *info)
 {
-    return send_to_thread(pid, thread, signal, detail_of(pid, IN(info)));
+    return send_to_thread(pid, thread, signal, detail_of(pid, IN(info)), extension_of(IN(info)));
 }
 
 /* ---- waiting ---- */

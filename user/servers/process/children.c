@@ -255,6 +255,7 @@ bool child_is_wanted(const struct child *c)
 static void forget(struct child *c)
 {
     drop(&c->signals);
+    end_forget(c);
     child_set_user(c, OWNER_ADMIN, false);
     c->state = CHILD_FREE;
     server_state.count--;
@@ -266,6 +267,8 @@ static void forget(struct child *c)
 /* A root's Budget stays until its last descendant has ended. */
 void child_forget_if_unwanted(struct child *c)
 {
+    if (c && !child_is_wanted(c))
+        end_forget(c);
     while (c && c->state == CHILD_ENDED && !c->members) {
         struct child *root = c->tree;
         child_drop_budget(c);
@@ -319,6 +322,8 @@ void child_ended(struct child *c, uint32_t cause, uint32_t code, uint64_t detail
         crash_partner_ended(c);
     preparation_free(c);
     note_usage(c);
+    if (c->process)
+        end_save(c);
     if (cause == EXIT_MEMORY)
         count_memory_kill(c);
     if ((c->tree_flags & TREE_CONTAINED) && !c->terminating)

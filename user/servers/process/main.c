@@ -19,6 +19,8 @@ static void on_notified(struct server *s, uint64_t bits)
         children_check(bits);
     if (bits & BIT_SAMPLE)
         activity_sample();
+    if (bits & BIT_FLOCKS_LOST)
+        flocks_lost();
     if (bits & BIT_PLACED)
         jobs_placed();
     if (bits & BIT_STOP) {
@@ -65,7 +67,7 @@ static uint32_t count_restarts(const struct startup *startup)
 
 static uint32_t table_capacity(void)
 {
-    enum { BYTES_PER_PROCESS = 320 * 1024, LEAST = 64 };
+    enum { BYTES_PER_PROCESS = 256 * 1024, LEAST = 80 };
     struct budget_info programs = {0};
     os_control(server_state.jobs_budget, OP_BUDGET_INFO, (uint64_t)&programs, 0, 0, 0);
     uint64_t count = programs.limit_bytes / BYTES_PER_PROCESS;
@@ -98,6 +100,7 @@ _Noreturn void os_main(const struct startup *startup)
         err = watches_start(&server, &reference_watch_ops);
     activity_sample();
     children_recover();
+    breakpoints_recover();
     if (!err)
         err = os_publish_for_users("process", server_state.endpoint);
     if (!err)

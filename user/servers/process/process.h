@@ -24,6 +24,7 @@
 #define BIT_CHILDREN     48u /* a child's end sets bit (its index modulo this) */
 #define BIT_SAMPLE       (1ull << 50)
 #define BIT_PLACED       (1ull << 51)
+#define BIT_FLOCKS_LOST  (1ull << 53)
 #define BIT_STOP         (1ull << 52)
 
 enum child_state {
@@ -211,6 +212,11 @@ void child_save(const struct child *c);
 /* Takes over what an earlier process server of this node left running. */
 void children_recover(void);
 
+/* ends.c */
+void end_save(const struct child *c);
+void end_forget(const struct child *c);
+void ends_recover(void); /* first of all */
+
 /* words.c: the strings of `arguments`. */
 err_t words_append(struct preparation *p, const char *strings, uint32_t bytes, uint32_t argc, uint32_t envc);
 
@@ -240,8 +246,13 @@ bool family_answer(struct child *parent, const struct process_wait_in *in, bool 
 void family_check_stop(struct child *c);
 void family_ended(struct child *c);
 
+/* flocks.c */
+PROCESS_HANDLER(flock);
+void flocks_lost(void); /* at BIT_FLOCKS_LOST */
+
 /* groups.c: process groups, sessions and signals. */
 PROCESS_HANDLER(signal);
+PROCESS_HANDLER(signal_extended);
 PROCESS_HANDLER(identity);
 PROCESS_HANDLER(set_group);
 PROCESS_HANDLER(new_session);

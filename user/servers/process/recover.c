@@ -2,7 +2,8 @@
  *
  * 1. A process can write its own note, so the note decides only relations. The user comes from the Budget's label.
  * 2. Inside the tree of any user but the admin, every process has that user.
- * 3. An entry begins as CHILD_ENDED, and runs only if its Budget has a Process with a matching note. */
+ * 3. An entry begins as CHILD_ENDED, and runs only if its Budget has a Process with a matching note.
+ * 4. A child that has ended may have no Budget left, and then comes from ends.c alone. */
 #include "process.h"
 
 #include <base/assert.h>
@@ -84,7 +85,10 @@ static void recover_below(handle_t budget, struct child *root);
 /* A Budget without a known Process belongs to a root that has ended, or to a start that did not finish. */
 static void recover_one(handle_t budget, uint64_t label, struct child *root)
 {
-    struct child *c = child_add(CHILD_ENDED, PID_SERIAL(label & ~(LABEL_USER_ROLE | LABEL_ACCOUNT)));
+    const uint32_t serial = PID_SERIAL(label & ~(LABEL_USER_ROLE | LABEL_ACCOUNT));
+    struct child *c = child_by_serial(serial);
+    if (!c || c->budget || c->user != user_of(label, root))
+        c = child_add(CHILD_ENDED, serial);
     if (!c) {
         os_handle_close(budget);
         return;
@@ -117,6 +121,7 @@ static void recover_below(handle_t budget, struct child *root)
 
 void children_recover(void)
 {
+    ends_recover();
     recover_below(server_state.jobs_budget, NULL);
     for_each_child(c) child_forget_if_unwanted(c);
     if (server_state.count)

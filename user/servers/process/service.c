@@ -2,6 +2,7 @@
 #include "process.h"
 
 #include <abi/cluster.h>
+#include <abi/launch.h>
 #include <idl/cluster.h>
 #include <os/capture.h>
 #include <os/service.h>
@@ -101,13 +102,20 @@ static err_t handle_kill(struct request *r, const struct process_kill_in *in, st
     return child_is_departing(c) ? E_AGAIN : child_kill(c, in->code);
 }
 
+/* The handle of its starter has ended with an earlier server. A task's user must not thaw it. */
+static bool may_take_over(const struct request *r, const struct child *c)
+{
+    return c->keep && !c->owned &&
+           (caller_user(r) == OWNER_ADMIN || (caller_user(r) == c->user && c->root && !(c->tree_flags & TREE_TASK)));
+}
+
 static err_t handle_find(struct request *r, const struct process_find_in *in, struct process_find_out *out)
 {
     struct child *c = child_by_id(in->process_id);
     if (!c || child_is_service(c))
         return E_NOT_FOUND;
     out->control_give = true;
-    return child_mint(c, BADGE_FOUND | badge_of_user(caller_user(r)), &out->control);
+    return child_mint(c, (may_take_over(r, c) ? 0 : BADGE_FOUND) | badge_of_user(caller_user(r)), &out->control);
 }
 
 static err_t handle_number(struct request *r, const struct process_number_in *in, struct process_number_out *out)
@@ -234,7 +242,9 @@ const struct process_server process_handlers = {
     .attach = serve_attach,
     .wait = serve_wait,
     .child_options = serve_child_options,
+    .flock = serve_flock,
     .signal = serve_signal,
+    .signal_extended = serve_signal_extended,
     .identity = serve_identity,
     .set_group = serve_set_group,
     .new_session = serve_new_session,

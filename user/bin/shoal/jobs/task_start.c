@@ -147,6 +147,28 @@ static void provide_temporary_directory(void)
     set_variable("TMPDIR", "/tmp");
 }
 
+static bool provide_private_directory(const char *path)
+{
+    struct stat s;
+    (void)mkdir(path, 0700);
+    return path[0] == '/' && lstat(path, &s) == 0 && S_ISDIR(s.st_mode) && s.st_uid == getuid() &&
+           access(path, W_OK) == 0;
+}
+
+/* The submitter's is usually below /run/user, and exists only on its node. */
+static void provide_runtime_directory(void)
+{
+    char other[sizeof "/tmp/runtime-4294967295-XXXXXX"];
+    const char *path = getenv("XDG_RUNTIME_DIR");
+    if (!path || access(path, W_OK | X_OK) == 0 || provide_private_directory(path))
+        return;
+    snprintf(other, sizeof other, "/tmp/runtime-%u", getuid());
+    if (provide_private_directory(other) || mkdtemp(strcat(other, "-XXXXXX")))
+        set_variable("XDG_RUNTIME_DIR", "%s", other);
+    else
+        unsetenv("XDG_RUNTIME_DIR");
+}
+
 /* A member may have moved since its start. */
 static void name_members(void)
 {
@@ -378,5 +400,6 @@ int task_start_run(int argc, char **argv)
     inherited_drop_sockets();
     if (s.is_slurm || s.is_step)
         provide_temporary_directory();
+    provide_runtime_directory();
     return become(&s, s.is_slurm ? inherited_arguments(parsed.operands) : parsed.operands);
 }

@@ -1,7 +1,7 @@
-/* Read-ahead on files and pipes of another node, where each call is a round trip. Other processes may share the open
- * file, so what the program has not read goes back to the server before anything else is done with the file. Only a
- * process with one thread reads ahead. It reads a pipe through an end of its own, so that the server can tell the next
- * reader if the process dies with unread bytes. */
+/* Read-ahead on pipes of another node, where each call is a round trip. Other processes may share the pipe, so what the
+ * program has not read goes back to the server before anything else is done with it. Only a process with one thread
+ * reads ahead. It does so through an end of its own, so that the server can tell the next reader if the process dies
+ * with unread bytes. A file is never read ahead, since anybody may overwrite those bytes. */
 #include <fcntl.h>
 #include <idl/file.h>
 #include <idl/pipe_ring.h>
@@ -17,7 +17,7 @@ enum { BEGIN_AFTER_BYTES = 128 * 1024, READ_BYTES_MIN = 512, READ_BYTES_MAX = IP
 
 struct read_ahead {
     struct open_file *file; /* NULL: free */
-    handle_t own_end;       /* none for a file, or if the server is of an earlier release */
+    handle_t own_end;       /* none if the server is of an earlier release */
     struct os_memory memory;
     uint32_t start, end; /* of the bytes that the program has not read */
 };
@@ -33,9 +33,6 @@ static handle_t source_of(const struct read_ahead *a)
 static err_t give_back(const struct read_ahead *a)
 {
     const uint32_t count = a->end - a->start;
-    uint64_t position;
-    if (a->file->kind == FILE_REGULAR)
-        return file_seek(a->file->handle, DEADLINE_NEVER, -(int64_t)count, SEEK_CUR, &position);
     return file_unread(source_of(a), DEADLINE_NEVER, count, a->memory.handle, a->start, count ? count : 1);
 }
 
@@ -75,20 +72,18 @@ err_t read_ahead_finish(void)
     return lost_any ? E_IO : E_OK;
 }
 
-static bool is_remote_stream(const struct open_file *file)
+static bool is_remote_pipe(const struct open_file *file)
 {
     struct handle_info info;
-    return (file->kind == FILE_REGULAR || file->kind == FILE_PIPE) && !(file->flags & O_NONBLOCK) &&
-           os_handle_info(file->handle, &info) == E_OK && info.remote;
+    return file->kind == FILE_PIPE && !(file->flags & O_NONBLOCK) && os_handle_info(file->handle, &info) == E_OK &&
+           info.remote;
 }
 
 static err_t ask_server(struct read_ahead *a)
 {
-    if (a->file->kind == FILE_PIPE) {
-        const err_t err = pipe_ring_read_ahead(a->file->handle, DEADLINE_NEVER, &a->own_end);
-        if (err != E_BAD_SYSCALL)
-            return err;
-    }
+    const err_t err = pipe_ring_read_ahead(a->file->handle, DEADLINE_NEVER, &a->own_end);
+    if (err != E_BAD_SYSCALL)
+        return err;
     return give_back(a); /* of nothing: the server must be able to do it */
 }
 
@@ -97,7 +92,7 @@ static void begin(struct open_file *file)
     struct read_ahead *a = buffers;
     while (a < buffers + BUFFERS && a->file)
         a++;
-    if (a == buffers + BUFFERS || !is_remote_stream(file) || !os_thread_is_alone(read_ahead_end_all) ||
+    if (a == buffers + BUFFERS || !is_remote_pipe(file) || !os_thread_is_alone(read_ahead_end_all) ||
         os_memory_create(IPC_LENT_MAX, 0, &a->memory) != E_OK)
         return;
     a->file = file;
@@ -143,6 +138,6 @@ err_t read_ahead_take(struct open_file *file, void *to, size_t bytes, size_t *do
     *done_out = bytes < a->end - a->start ? bytes : a->end - a->start;
     memcpy(to, (const char *)a->memory.at + a->start, *done_out);
     a->start += (uint32_t)*done_out;
-    *complete_out = file->kind == FILE_PIPE || *done_out == bytes || a->end == 0;
+    *complete_out = true;
     return err;
 }

@@ -5,6 +5,7 @@
 #include <fcntl.h>
 #include <idl/file.h>
 #include <idl/fs.h>
+#include <idl/process.h>
 #include <os/startup.h>
 #include <os/syscall.h>
 #include <shoal/fd.h>
@@ -97,9 +98,9 @@ static err_t commit_all(void)
     return mapped ? mapped : written;
 }
 
-static void print_error(const char *what, err_t err)
+void libc_print_error(const char *what, const char *cause)
 {
-    const char *parts[] = {getprogname(), what, strerror(libc_errno(err)), "\n"};
+    const char *parts[] = {getprogname(), what, cause, "\n"};
     struct iovec line[4];
     for (int i = 0; i < 4; i++)
         line[i] = (struct iovec){(void *)parts[i], strlen(parts[i])};
@@ -112,7 +113,7 @@ err_t files_commit(void)
     bool is_new;
     const err_t err = write_error_pending(&is_new);
     if (is_new)
-        print_error(": write error: ", err);
+        libc_print_error(": write error: ", strerror(libc_errno(err)));
     return err;
 }
 
@@ -180,7 +181,7 @@ int files_exiting(int status)
     if (files_may_have_record_locks())
         (void)for_each_file(file_closing);
     if (unread && !err)
-        print_error(": cannot return unread input: ", unread);
+        libc_print_error(": cannot return unread input: ", strerror(libc_errno(unread)));
     return (err || unread) && !(status & 0xff) ? EXIT_FAILURE : status;
 }
 
@@ -399,6 +400,18 @@ int lockf(int fd, int command, off_t length)
     return lock.l_type == F_UNLCK ? 0 : libc_fail(EACCES);
 }
 
+/* The lock holds whatever the answer is. */
+static void report_flock(int fd, bool is_held)
+{
+    struct open_file *file = file_for_io(fd);
+    struct stat status;
+    if (!file)
+        return;
+    if (file->device ? file->device == FILE_DEVICE_DATA : !fstat(fd, &status) && status.st_dev == FILE_DEVICE_DATA)
+        (void)process_flock(libc_process_server(), DEADLINE_NEVER, file->handle, is_held);
+    file_release(file);
+}
+
 int flock(int fd, int operation)
 {
     struct file_lock_in lock = {.wait = !(operation & LOCK_NB), .owner = FILE_LOCK_FLOCK, .last = UINT64_MAX};
@@ -407,5 +420,8 @@ int flock(int fd, int operation)
         lock.type = operation == LOCK_SH ? FILE_LOCK_SHARED : FILE_LOCK_EXCLUSIVE;
     else if (operation != LOCK_UN)
         return libc_fail(EINVAL);
-    return set_lock(fd, &lock);
+    if (set_lock(fd, &lock))
+        return -1;
+    report_flock(fd, operation != LOCK_UN);
+    return 0;
 }

@@ -68,10 +68,13 @@ static int ask_timer(int fd, enum timer_action action, const struct itimerspec *
 
 int timerfd_settime(int fd, int flags, const struct itimerspec *setting, struct itimerspec *before)
 {
-    if ((flags & ~TFD_TIMER_ABSTIME) || setting->it_value.tv_sec < 0 || !timespec_valid(&setting->it_value) ||
-        setting->it_interval.tv_sec < 0 || !timespec_valid(&setting->it_interval))
+    if ((flags & ~(TFD_TIMER_ABSTIME | TFD_TIMER_CANCEL_ON_SET)) || setting->it_value.tv_sec < 0 ||
+        !timespec_valid(&setting->it_value) || setting->it_interval.tv_sec < 0 ||
+        !timespec_valid(&setting->it_interval))
         return libc_fail(EINVAL);
-    return ask_timer(fd, flags ? TIMER_SET_AT : TIMER_SET_AFTER, setting, before);
+    if (!(flags & TFD_TIMER_ABSTIME))
+        return ask_timer(fd, TIMER_SET_AFTER, setting, before);
+    return ask_timer(fd, flags & TFD_TIMER_CANCEL_ON_SET ? TIMER_SET_AT_UNTIL_STEP : TIMER_SET_AT, setting, before);
 }
 
 int timerfd_gettime(int fd, struct itimerspec *setting)

@@ -40,6 +40,9 @@ void shoal_release_held_locks(void);
 struct sigaction shoal_signal_action(int number, const struct sigaction *action);
 int shoal_signal_send(pid_t which, int number, uint64_t detail);
 int shoal_signal_thread(handle_t thread, int number, uint64_t detail);
+/* The same with the detail's extension; see abi/signal.h. */
+int shoal_signal_send_extended(pid_t which, int number, uint64_t detail, uint32_t extension);
+int shoal_signal_thread_extended(handle_t thread, int number, uint64_t detail, uint32_t extension);
 /* Those that the calling thread blocks. */
 uint64_t shoal_signals_pending(void);
 int shoal_signalfd(int fd, uint64_t set, int flags);

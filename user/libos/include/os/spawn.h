@@ -56,3 +56,10 @@ uint32_t os_spawn_status(const struct spawn_end *end);
 
 /* How it ended, in words: "killed by signal 2", "fault: reading at 0x0". Empty for a plain exit. */
 void os_spawn_end_text(const struct spawn_end *end, char *to, uint32_t room);
+
+/* A process server that was started again knows its children by number. Only for a dead handle: closing a live
+ * one ends an attached child. It waits for that server. */
+err_t os_spawn_find_again(struct spawned *spawned, uint64_t deadline);
+/* Waits for the node's process server, and sets STARTUP_CONTROL to a new handle that identifies this process. */
+err_t os_process_introduce(uint64_t deadline);
+bool os_endpoint_is_alive(handle_t endpoint);

@@ -199,8 +199,16 @@ static inline uint64_t os_clock(enum clock_id clock)
 }
 
 /* Waits while *word == expected. */
+/* Added to a time of the real-time clock, it gives a deadline that follows changes of the date. Only os_futex_wait and
+ * the waits of os/sync.h take such a one. */
+#define DEADLINE_DATE 0xc000000000000000ull
+
+err_t os_futex_wait_date(const uint32_t *word, uint32_t expected, uint64_t date_ns);
+
 static inline err_t os_futex_wait(const uint32_t *word, uint32_t expected, uint64_t deadline)
 {
+    if (deadline >= DEADLINE_DATE && deadline != DEADLINE_NEVER)
+        return os_futex_wait_date(word, expected, deadline - DEADLINE_DATE);
     return os_syscall(SYS_futex, FUTEX_OP_WAIT, (uint64_t)word, expected, deadline, 0, 0).err;
 }
 

@@ -58,6 +58,9 @@ bool task_is_waiting(handle_t thread); /* in the kernel */
 uint64_t mirrors_bytes_max(void);      /* of the Budget, beside host_memory_bytes */
 void random_bytes(void *to, size_t bytes);
 
+/* disk.c */
+bool disk_is_being_checked(void); /* as the disk server has last said */
+
 /* cluster.c */
 void cluster_await_membership(void);
 err_t cluster_find_peer(uint32_t node, struct peer_address *address);

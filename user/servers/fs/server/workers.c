@@ -216,6 +216,8 @@ static err_t serve(const struct service *service, struct request *r, struct subj
     refusal_note(r, err);
     if (err == E_QUOTA)
         err = refuse_for_quota(r, subject.user);
+    if (err == E_IO && !the_fs.roster && disk_is_being_checked())
+        err = E_CHECKING;
     if (subject.inode)
         badge_release(r->badge);
     return err == E_GONE ? E_IO : err; /* to a client, E_GONE means that this server has ended */

@@ -10,7 +10,10 @@
 #include <os/syscall.h>
 #include <string.h>
 
-#define COUNT_MAX (UINT64_MAX - 1)
+#define COUNT_MAX     (UINT64_MAX - 1)
+#define DATE_CHECK_NS 250000000ull /* a step of the date is noticed within this time */
+#define STEP_MIN_NS   5000000ull
+#define SLEW_PART     50u /* the date is steered by at most this part of the time that passes */
 
 static struct open_file *armed;
 
@@ -30,9 +33,61 @@ static void disarm(struct counter *c)
     c->link = NULL;
 }
 
+/* Expirations that fall before the clock's origin are counted at once. */
+static void bring_forward(struct counter *c, uint64_t span)
+{
+    if (span > c->deadline_ns && c->interval_ns) {
+        const uint64_t missed = (span - c->deadline_ns - 1) / c->interval_ns + 1;
+        c->count += missed;
+        c->deadline_ns += missed * c->interval_ns;
+    }
+    c->deadline_ns = c->deadline_ns > span ? c->deadline_ns - span : 0;
+}
+
+/* The second reading of the monotonic clock shows whether the server was preempted in between. */
+static int64_t date_offset(void)
+{
+    for (;;) {
+        const uint64_t before = os_clock(CLOCK_ID_MONOTONIC_NS), date = os_clock(CLOCK_ID_REALTIME_NS);
+        const uint64_t after = os_clock(CLOCK_ID_MONOTONIC_NS);
+        if (after - before < STEP_MIN_NS / 2)
+            return (int64_t)(date - after);
+    }
+}
+
+/* Moves the deadline of a timer that was set to a date. */
+static void follow_date(struct counter *c, uint64_t now)
+{
+    const int64_t offset = date_offset(), shift = offset - c->date_offset_ns;
+    const uint64_t distance = shift < 0 ? -(uint64_t)shift : (uint64_t)shift;
+    if (c->reports_steps && distance > STEP_MIN_NS + (now - c->checked_ns) / SLEW_PART)
+        c->has_step = true;
+    c->date_offset_ns = offset;
+    c->checked_ns = now;
+    if (c->deadline_ns == DEADLINE_NEVER)
+        return;
+    if (shift < 0)
+        c->deadline_ns = add_up_to_never(c->deadline_ns, distance);
+    else
+        bring_forward(c, distance);
+}
+
+static bool is_due(const struct counter *c)
+{
+    return c->count || c->has_step;
+}
+
+static uint64_t next_look(const struct counter *c)
+{
+    const uint64_t check = c->checked_ns + DATE_CHECK_NS;
+    return c->follows_date && check < c->deadline_ns ? check : c->deadline_ns;
+}
+
 /* Adds the expirations up to now. */
 static void advance(struct counter *c, uint64_t now)
 {
+    if (c->follows_date)
+        follow_date(c, now);
     if (c->deadline_ns == DEADLINE_NEVER || c->deadline_ns > now)
         return;
     uint64_t missed = c->interval_ns ? (now - c->deadline_ns) / c->interval_ns : 0;
@@ -45,13 +100,13 @@ static void changed(struct open_file *file, uint32_t fresh)
 {
     struct counter *c = &file->counter;
     disarm(c);
-    if (!c->count && c->deadline_ns != DEADLINE_NEVER) {
+    if (!is_due(c) && c->deadline_ns != DEADLINE_NEVER) {
         c->next = armed;
         c->link = &armed;
         if (armed)
             armed->counter.link = &c->next;
         armed = file;
-        names_alarm_by(c->deadline_ns);
+        names_alarm_by(next_look(c));
     }
     watch_changed(&c->watchers, fresh);
 }
@@ -63,10 +118,10 @@ void counters_alarm(void)
         struct counter *c = &file->counter;
         next = c->next;
         advance(c, now);
-        if (c->count)
+        if (is_due(c))
             changed(file, POLL_READABLE);
-        else if (c->deadline_ns < earliest)
-            earliest = c->deadline_ns;
+        else if (next_look(c) < earliest)
+            earliest = next_look(c);
     }
     names_alarm_by(earliest);
 }
@@ -112,6 +167,12 @@ err_t counters_read(struct open_file *file, uint32_t bytes, struct file_read_out
         return E_INVALID;
     if (is_timer(c))
         advance(c, os_clock(CLOCK_ID_MONOTONIC_NS));
+    if (c->has_step) {
+        c->has_step = false;
+        c->count = 0;
+        changed(file, 0);
+        return E_CANCELLED;
+    }
     if (!c->count)
         return E_AGAIN;
     taken = c->type == COUNTER_SEMAPHORE ? 1 : c->count;
@@ -139,10 +200,11 @@ err_t counters_write(struct open_file *file, const struct file_write_in *in, str
 err_t counters_timer(struct request *r, const struct file_timer_in *in, struct file_timer_out *out)
 {
     struct open_file *file = open_of_badge(r->badge);
-    if (!file || file->kind != OPEN_COUNTER || !is_timer(&file->counter) || in->action > TIMER_SET_AT)
+    if (!file || file->kind != OPEN_COUNTER || !is_timer(&file->counter) || in->action > TIMER_SET_AT_UNTIL_STEP)
         return E_INVALID;
     struct counter *c = &file->counter;
-    uint64_t calendar = os_clock(CLOCK_ID_REALTIME_NS), now = os_clock(CLOCK_ID_MONOTONIC_NS), count = c->count;
+    const int64_t offset = date_offset();
+    uint64_t now = os_clock(CLOCK_ID_MONOTONIC_NS), calendar = now + (uint64_t)offset, count = c->count;
     advance(c, now);
     out->left_ns = c->deadline_ns == DEADLINE_NEVER ? 0 : c->deadline_ns - now;
     out->was_interval_ns = c->interval_ns;
@@ -161,9 +223,14 @@ err_t counters_timer(struct request *r, const struct file_timer_in *in, struct f
             c->deadline_ns = add_up_to_never(now, in->time_ns - base);
         c->interval_ns = in->interval_ns;
         c->count = count = 0;
+        c->follows_date = c->type == COUNTER_REALTIME_TIMER && in->action != TIMER_SET_AFTER;
+        c->reports_steps = in->action == TIMER_SET_AT_UNTIL_STEP;
+        c->has_step = false;
+        c->date_offset_ns = offset;
+        c->checked_ns = now;
         advance(c, now);
     }
-    changed(file, c->count && !count ? POLL_READABLE : 0);
+    changed(file, is_due(c) && !count ? POLL_READABLE : 0);
     return E_OK;
 }
 
@@ -172,7 +239,7 @@ uint32_t counters_ready(const struct open_file *file)
     const struct counter *c = &file->counter;
     if (c->type == COUNTER_INOTIFY)
         return queues_have_events(file) ? POLL_READABLE : 0;
-    return (c->count ? POLL_READABLE : 0u) | (!is_timer(c) && c->count < COUNT_MAX ? POLL_WRITABLE : 0u);
+    return (is_due(c) ? POLL_READABLE : 0u) | (!is_timer(c) && c->count < COUNT_MAX ? POLL_WRITABLE : 0u);
 }
 
 struct watch_source *counters_watchers(struct open_file *file)

@@ -18,8 +18,11 @@ struct saved_file;
 
 /* Only this module uses the fields. */
 struct counter {
-    uint32_t type; /* enum counter_type */
+    uint32_t type;                              /* enum counter_type */
+    bool follows_date, reports_steps, has_step; /* see follow_date */
     uint64_t count, deadline_ns, interval_ns;
+    int64_t date_offset_ns; /* from the monotonic clock, when deadline_ns was computed */
+    uint64_t checked_ns;
     struct open_file *next, **link; /* among the armed timers; link NULL: it is not */
     struct watch_source watchers;
 };

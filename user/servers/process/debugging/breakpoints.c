@@ -5,28 +5,35 @@
  * - An entry lasts until that byte is changed again, or until either process ends.
  * - They are removed before the tracees are released. The host of a thread that has met one then corrects
  *   its registers.
+ * - The table outlives this server. A restart ends all traces, so the successor removes all breakpoints.
  * - A breakpoint beyond the limits is set, but not remembered. */
 #include "debuggers.h"
+#include "lasting.h"
 
 #define BREAKPOINTS_MAX         2048u
 #define BREAKPOINTS_OF_USER_MAX (BREAKPOINTS_MAX / 2)
 #define TRAP_INSTRUCTION        0xcc
 
-static struct breakpoint {
+struct breakpoint {
     const struct child *debugger, *process;
     uint64_t program, address;
+    uint32_t serial; /* of the process, for a successor */
     uint8_t original;
-} breakpoints[BREAKPOINTS_MAX];
-static uint32_t count;
+};
+
+static struct {
+    uint32_t count;
+    struct breakpoint at[BREAKPOINTS_MAX];
+} * table;
 
 static void remember(struct breakpoint added)
 {
     uint32_t of_user = 0;
-    for (uint32_t i = 0; i < count; i++)
-        if (breakpoints[i].debugger->user == added.debugger->user)
+    for (uint32_t i = 0; i < table->count; i++)
+        if (table->at[i].debugger->user == added.debugger->user)
             of_user++;
-    if (count < BREAKPOINTS_MAX && of_user < BREAKPOINTS_OF_USER_MAX)
-        breakpoints[count++] = added;
+    if (table->count < BREAKPOINTS_MAX && of_user < BREAKPOINTS_OF_USER_MAX)
+        table->at[table->count++] = added;
 }
 
 bool child_write_code(const struct child *debugger, const struct child *c, uint64_t address, const uint8_t *code,
@@ -37,11 +44,11 @@ bool child_write_code(const struct child *debugger, const struct child *c, uint6
     if (!child_write(c, address, code, bytes, true))
         return false;
     const uint64_t program = child_program(c).id;
-    for (uint32_t i = count; i--;) {
-        const struct breakpoint *b = &breakpoints[i];
+    for (uint32_t i = table->count; i--;) {
+        const struct breakpoint *b = &table->at[i];
         const uint64_t offset = b->address - address;
         if (b->process == c && (b->program != program || (offset < bytes && code[offset] != TRAP_INSTRUCTION)))
-            breakpoints[i] = breakpoints[--count];
+            table->at[i] = table->at[--table->count];
     }
     uint32_t changes = 0, last = 0;
     for (uint32_t i = 0; is_word && i < bytes; i++) {
@@ -51,7 +58,7 @@ bool child_write_code(const struct child *debugger, const struct child *c, uint6
         }
     }
     if (changes == 1 && code[last] == TRAP_INSTRUCTION)
-        remember((struct breakpoint){debugger, c, program, address + last, before[last]});
+        remember((struct breakpoint){debugger, c, program, address + last, c->serial, before[last]});
     return true;
 }
 
@@ -64,12 +71,23 @@ static bool is_in_place(const struct breakpoint *b)
 
 void breakpoints_process_ended(const struct child *c)
 {
-    for (uint32_t i = count; i--;) {
-        const struct breakpoint *b = &breakpoints[i];
+    for (uint32_t i = table->count; i--;) {
+        const struct breakpoint *b = &table->at[i];
         if (b->debugger != c && b->process != c)
             continue;
         if (b->process != c && child_is_traced_by(b->process, c) && is_in_place(b))
             (void)child_write(b->process, b->address, &b->original, 1, true);
-        breakpoints[i] = breakpoints[--count];
+        table->at[i] = table->at[--table->count];
+    }
+}
+
+void breakpoints_recover(void)
+{
+    table = lasting_map(LASTING_BREAKPOINTS, sizeof *table);
+    for (; table->count; table->count--) {
+        struct breakpoint *b = &table->at[table->count - 1];
+        b->process = child_by_serial(b->serial);
+        if (b->process && b->process->state == CHILD_RUNNING && is_in_place(b))
+            (void)child_write(b->process, b->address, &b->original, 1, true);
     }
 }

@@ -35,3 +35,4 @@ bool child_is_traced_by(const struct child *c, const struct child *tracer);
 bool child_write_code(const struct child *debugger, const struct child *c, uint64_t address, const uint8_t *code,
                       uint32_t bytes);
 void breakpoints_process_ended(const struct child *c);
+void breakpoints_recover(void); /* at the start, before any call is served */

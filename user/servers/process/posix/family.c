@@ -41,7 +41,7 @@ err_t serve_introduce(struct request *r, const struct process_introduce_in *in, 
         child_running(c, request_take(r, in->process));
     }
     out->self_give = true;
-    return child_mint(c, BADGE_SELF | badge_of_user(caller_user(r)), &out->self);
+    return child_mint(c, BADGE_SELF | badge_of_user(c->user == OWNER_ADMIN ? caller_user(r) : c->user), &out->self);
 }
 
 err_t serve_create(struct request *r, const struct process_create_in *in, struct process_create_out *out)
@@ -325,6 +325,8 @@ static void orphan(struct child *c, const struct child *parent)
         child_signal(c, SIGNAL_CONT, 0);
     }
     child_save(c);
+    if (c->state == CHILD_ENDED)
+        end_save(c);
     if (subreaper && c->state == CHILD_ENDED)
         tell_parent(c);
     if (c->state != CHILD_FREE)

@@ -37,17 +37,18 @@ bool child_is_departing(const struct child *c)
     return first && first->departing;
 }
 
-static err_t deliver(const struct child *c, uint32_t number, uint64_t detail)
+static err_t deliver(const struct child *c, uint32_t number, uint64_t detail, uint32_t extension)
 {
     if (number == SIGNAL_CONT)
         tracees_continued(c);
-    return number && c->state == CHILD_RUNNING ? os_control(c->process, OP_PROCESS_SIGNAL, number, detail, 0, 0).err
-                                               : E_OK;
+    return number && c->state == CHILD_RUNNING
+               ? os_control(c->process, OP_PROCESS_SIGNAL, number, detail, 0, extension).err
+               : E_OK;
 }
 
 void child_signal(const struct child *c, uint32_t number, uint64_t detail)
 {
-    (void)deliver(c, number, detail);
+    (void)deliver(c, number, detail, 0);
 }
 
 /* Only its own session may signal what the supervisor runs. */
@@ -68,7 +69,7 @@ static err_t absent(uint32_t pid)
     return pid_node(pid) && pid_node(pid) != own_node() ? E_NODE_BOUND : E_NOT_FOUND;
 }
 
-static err_t signal_one(const struct request *r, const struct process_signal_in *in)
+static err_t signal_one(const struct request *r, const struct process_signal_extended_in *in)
 {
     const struct child *c = child_by_pid(child_calling(r), (uint32_t)in->which);
     if (!c || !child_is_wanted(c)) {
@@ -80,10 +81,11 @@ static err_t signal_one(const struct request *r, const struct process_signal_in 
     if (in->number && child_is_departing(c))
         return E_AGAIN;
     /* sigqueue reports a full queue, and kill does not. */
-    return deliver(c, in->number, in->detail) == E_AGAIN && in->detail & SIGNAL_QUEUED ? E_AGAIN : E_OK;
+    return deliver(c, in->number, in->detail, in->extension) == E_AGAIN && in->detail & SIGNAL_QUEUED ? E_AGAIN : E_OK;
 }
 
-err_t serve_signal(struct request *r, const struct process_signal_in *in, struct process_signal_out *out)
+err_t serve_signal_extended(struct request *r, const struct process_signal_extended_in *in,
+                            struct process_signal_extended_out *out)
 {
     const struct child *sender = child_calling(r);
     if (in->number == SIGNAL_CANCEL || in->number >= SIGNAL_COUNT || in->which > INT32_MAX || in->which < -INT32_MAX ||
@@ -103,13 +105,19 @@ err_t serve_signal(struct request *r, const struct process_signal_in *in, struct
             if (in->number && child_is_departing(c))
                 has_missed = true;
             else
-                child_signal(c, in->number, in->detail);
+                (void)deliver(c, in->number, in->detail, in->extension);
             outcome = E_OK;
         } else if (outcome == E_NOT_FOUND && in->which != -1) {
             outcome = E_ACCESS;
         }
     }
     return has_missed ? E_AGAIN : outcome;
+}
+
+err_t serve_signal(struct request *r, const struct process_signal_in *in, struct process_signal_out *out)
+{
+    const struct process_signal_extended_in extended = {.which = in->which, .number = in->number, .detail = in->detail};
+    return serve_signal_extended(r, &extended, NULL);
 }
 
 /* A tree ends with its root, and a session with a leader that is a service or has a terminal. setsid and nohup

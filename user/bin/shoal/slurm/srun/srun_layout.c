@@ -148,7 +148,7 @@ static uint32_t find_usable(void)
         listed[0] = all[0];
     const struct node_set of_job = positions_in(all, count).nodes, of_list = positions_in(listed, named).nodes;
     for (uint32_t i = 0; i < named; i++) {
-        if (!node_set_has(&of_job, listed[i]))
+        if (!node_set_has(&of_job, listed[i]) || node_set_has(&excluded, listed[i]))
             srun_refuse("Requested node configuration is not available");
         usable.nodes[i] = listed[i];
     }

@@ -189,7 +189,7 @@ static err_t spawn_alone(struct spawn *s, const struct task *task, struct spawne
 }
 
 /* Takes two calls. A message holds four handles, so the second call brings the other two. */
-static err_t spawn_task(struct spawn s, const struct task *task, struct spawned *process_out)
+static err_t spawn_task_once(struct spawn s, const struct task *task, struct spawned *process_out)
 {
     struct role role;
     struct spawned process;
@@ -201,6 +201,8 @@ static err_t spawn_task(struct spawn s, const struct task *task, struct spawned 
     if (!err) {
         err = control_start_with(process.control, s.deadline, STARTUP_STDIN, STARTUP_EXTRA, role.null,
                                  runner.registration);
+        if (err && !os_endpoint_is_alive(process.control) && os_spawn_find_again(&process, s.deadline) == E_OK)
+            err = E_OK; /* the process server has ended between the start and its answer */
         if (err)
             os_handle_close(process.control);
         else
@@ -208,6 +210,20 @@ static err_t spawn_task(struct spawn s, const struct task *task, struct spawned 
     }
     role_close(&role);
     return err;
+}
+
+/* After an error the task has not run, so the successor of a process server that has ended can be asked. */
+static err_t spawn_task(struct spawn s, const struct task *task, struct spawned *process_out)
+{
+    for (;;) {
+        handle_t server;
+        TRY(os_spawn_service(s.deadline, &server));
+        const err_t err = spawn_task_once(s, task, process_out);
+        const bool has_ended = err && !os_endpoint_is_alive(server);
+        os_handle_close(server);
+        if (!has_ended)
+            return err;
+    }
 }
 
 static err_t spawn_in_role(struct spawn *s, const struct task *task, struct spawned *process_out)
