@@ -59,7 +59,10 @@ bool users_may_take(struct tables *t, enum resource resource, uint64_t capacity,
 bool users_may_fill(struct tables *t, uint64_t open_bytes, uint64_t wanted)
 {
     const uint64_t used = tables_snapshot_most(t);
-    return used < open_bytes || users_may_take(t, RESOURCE_BYTES, users_end(t) - open_bytes, used - open_bytes, wanted);
+    if (used - (uint64_t)t->user_rows * OF_USER < open_bytes &&
+        used < users_end(t)) /* rows had no user before shares */
+        return true;
+    return users_may_take(t, RESOURCE_BYTES, users_end(t) - open_bytes, used - open_bytes, wanted);
 }
 
 /* The capacity in bytes is a little more than that of keys. So an account whose keys are refused can still lock, but

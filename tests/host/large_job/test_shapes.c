@@ -93,9 +93,9 @@ static void full_nodes(void)
 
 static void overcommitted_tasks_get_enough_nodes(void)
 {
-    CHECK_EQUAL(shape_of((struct slurm_request){.tasks = "6111", .overcommits = true}).nodes, 1);
-    CHECK_EQUAL(shape_of((struct slurm_request){.tasks = "6112", .overcommits = true}).nodes, 2);
-    CHECK_EQUAL(shape_of((struct slurm_request){.tasks = "1000000", .overcommits = true}).nodes, 205);
+    CHECK_EQUAL(shape_of((struct slurm_request){.tasks = "6112", .overcommits = true}).nodes, 1);
+    CHECK_EQUAL(shape_of((struct slurm_request){.tasks = "6113", .overcommits = true}).nodes, 2);
+    CHECK_EQUAL(shape_of((struct slurm_request){.tasks = "1000000", .overcommits = true}).nodes, 164);
 }
 
 static void a_range_ends_at_the_largest_job(void)
@@ -161,7 +161,7 @@ static void step_with_too_many_tasks(void)
 
 static void step_with_too_many_on_a_node(void)
 {
-    request.node_list = "node1,node2*6112";
+    request.node_list = "node1,node2*6113";
     srun.distribution = "arbitrary";
     layout_read_distribution();
     layout_choose_shape();
@@ -194,7 +194,7 @@ int main(void)
     }
 #define SUBMISSION "error: Batch job submission failed: "
 #define IN_ALL     "1001000 tasks are too many: a job has at most 1000000"
-#define ON_A_NODE  "6112 tasks on one node are too many: your share of its processes allows 6111"
+#define ON_A_NODE  "6113 tasks on one node are too many: your share of its processes allows 6112"
     run_alone(full_nodes, NULL);
     run_alone(overcommitted_tasks_get_enough_nodes, NULL);
     run_alone(a_range_ends_at_the_largest_job, NULL);

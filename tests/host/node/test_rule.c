@@ -290,7 +290,10 @@ static void test_what_an_operator_may(void)
         uint32_t heard, all = members_voters(&view, &conf, RAFT_VOTER, &heard);
         const struct members_log *substitute = members_substitute(&view, l);
         heard = heard - l->heard + (substitute != NULL);
-        if (!substitute && wish != TABLES_WISH_DRAINED)
+        bool rest_is_odd = all % 2 == 0; /* or will be, without another drained voter */
+        for (const struct members_log *other = view.logs; other < view.logs + view.count; other++)
+            rest_is_odd |= other != l && other->wish == TABLES_WISH_DRAINED && raft_conf_is_voter(&conf, other->id);
+        if (!substitute && (wish != TABLES_WISH_DRAINED || (rest_is_odd && heard >= 3)))
             all--;
         bool other_log = false;
         for (uint32_t i = 0; i < view.count; i++)

@@ -52,7 +52,7 @@ static void test_limits_follow_the_room(void)
     begin(16 * MIB);
     for (uint32_t i = 0; i < 2 * TABLES_KEYS_MAX; i++)
         CHECK_EQUAL(put(&r, 1, name(i), "v"), E_OK);
-    for (uint32_t i = 0; i < 8192; i++)
+    for (uint32_t i = 0; i < TABLES_SHARED(8192); i++)
         CHECK_EQUAL(lock(&r, 1, i / 100, name(i), TABLES_EXCLUSIVE), E_OK);
     CHECK_EQUAL(lock(&r, 1, 999, "one more", TABLES_EXCLUSIVE), E_FULL);
     load_copy();

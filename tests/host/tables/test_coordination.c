@@ -89,7 +89,7 @@ static void test_transaction_is_whole(void)
 {
     char name[32];
     uint32_t a = join(&r, 1, 1);
-    for (uint32_t i = 0; i < TABLES_KEYS_MAX - 1; i++) {
+    for (uint32_t i = 0; i < TABLES_SHARED(TABLES_KEYS_MAX) - 1; i++) {
         snprintf(name, sizeof(name), "key%u", i);
         CHECK_EQUAL(put(&r, a, name, "x"), E_OK);
     }

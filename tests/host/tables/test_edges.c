@@ -135,12 +135,12 @@ static void test_locks(void)
     join(&r, 2, 1);
     struct tables_op cancel = {.kind = TABLES_LOCK_CANCEL, .lock_cancel = {ticket}};
     CHECK_EQUAL(replica_from(&r, 2, cancel), E_NOT_FOUND);
-    for (uint32_t i = 1; i < TABLES_LOCKS_MAX; i++) {
+    for (uint32_t i = 1; i < TABLES_SHARED(TABLES_LOCKS_MAX); i++) {
         snprintf(name, sizeof(name), "m%u", i);
         CHECK_EQUAL(share(100 + i / 100, name, 0), E_OK);
     }
     CHECK_EQUAL(lock_as(TABLES_SHARED, false, "one more"), E_FULL);
-    for (uint32_t i = TABLES_LOCKS_MAX; i < TABLES_REQUESTS_MAX; i++)
+    for (uint32_t i = TABLES_SHARED(TABLES_LOCKS_MAX); i < TABLES_SHARED(TABLES_REQUESTS_MAX); i++)
         CHECK_EQUAL(share(200 + i / 100, "m1", 0), E_OK);
     CHECK_EQUAL(lock_as(TABLES_SHARED, false, "m1"), E_FULL);
     CHECK(tables_lock_next(r.t, text(""), &view) && tables_lock_next(r.t, text("l"), &view));
@@ -167,7 +167,7 @@ static void test_a_full_table_grants_file_leases_from_level_7(void)
 static void test_no_process_takes_all_locks(void)
 {
     char name[16];
-    for (uint32_t i = 0; i < TABLES_OWNER_MAX; i++)
+    for (uint32_t i = 0; i < TABLES_SHARED(TABLES_OWNER_MAX); i++)
         CHECK_EQUAL(share(9, "l", 0), E_OK);
     uint64_t fence = r.result.value;
     CHECK_EQUAL(share(9, "other", 0), E_FULL);

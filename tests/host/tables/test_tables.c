@@ -172,7 +172,7 @@ static void test_room_for_keys(void)
 {
     char name[32];
     uint32_t node = join(&r, 1, 1);
-    for (uint32_t i = 0; i < TABLES_KEYS_MAX; i++) {
+    for (uint32_t i = 0; i < TABLES_SHARED(TABLES_KEYS_MAX); i++) {
         snprintf(name, sizeof(name), "key%u", i);
         CHECK_EQUAL(put(&r, node, name, "x"), E_OK);
     }
