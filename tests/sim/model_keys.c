@@ -43,7 +43,11 @@ static bool lacks_space(struct tables_text name, uint32_t bytes)
 {
     const struct model_key *key = model_key(name);
     bool reserve = model.level < 3 || strncmp(name.at, ".shoal/", 7) == 0;
-    return (key == NULL || bytes > key->bytes) && model_is_full(reserve ? 7 : 6);
+    if (key != NULL && bytes <= key->bytes)
+        return false;
+    if (!reserve && model.level >= 9)
+        return model_is_full(6) && model.size >= model.room / 16 * 13;
+    return model_is_full(reserve ? 7 : 6);
 }
 
 static struct model_session *find_session(uint64_t id, uint32_t node, uint64_t process)

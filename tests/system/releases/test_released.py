@@ -476,6 +476,13 @@ def check_share_of_the_tables(carol: list[Any], dave: list[Any]) -> None:
     ok(run(*dave, f"{put} && del more"))
 
 
+def check_wider_share_of_the_tables(carol: list[Any], dave: list[Any]) -> None:
+    """From level 9 on she gets more, and still leaves some for him."""
+    refused = run(*carol, "n=0; while head -c 60000 /dev/zero | put hoard/more$n -; do n=$((n + 1)); done; echo $n")
+    assert b"share" in refused.stderr and int(refused.stdout) > 0
+    ok(run(*dave, "head -c 30000 /dev/zero | put more - && del more"))
+
+
 def check_writes_keep_their_order(cluster: Cluster, numbers: list[int]) -> None:
     """Each node is the recorded arbiter of one file. The first write is still buffered when another node makes the second."""
     for number in numbers:
@@ -522,7 +529,7 @@ def test_the_site_opens(release: str, recorded: pathlib.Path, answers: Any, cloc
         (tmp_path / "relay.sh").write_text(RELAY)
         cluster.copy_in(1, tmp_path / "relay.sh", "/tmp/relay.sh")
         cluster.type(1, "sh /tmp/relay.sh\n")
-        check_share_of_the_tables(carol, dave)
+        check_wider_share_of_the_tables(carol, dave)
         shell(cluster, "del --prefix hoard/")
         check_partition_admits_its_group(carol, dave)
         check_writes_keep_their_order(cluster, site["numbers"])
