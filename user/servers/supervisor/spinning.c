@@ -1,8 +1,9 @@
 /* Keeps a server that spins from stopping its node. Servers have strict priorities, so programs would never run.
  *
- * 1. A server *spins* once it has taken nearly all of the node's CPU time for SAMPLES_TO_SPIN samples in a row.
+ * 1. A server *spins* once it has taken nearly all of the node's CPU time for SAMPLES_TO_SPIN samples in a row, and no
+ *    program has run at all meanwhile. One that is only busy has clients that run between its answers.
  * 2. It is then reported, and paused for a part of each period, until it no longer takes nearly all that is left.
- * 3. On a node with several CPUs, a server that takes a whole one for a minute is only reported.
+ * 3. On a node with several CPUs, a server that takes a whole one for a minute is only logged.
  *
  * A thread above the servers' priorities does this. It only reads the instances, and a Budget may go at any time. */
 #include "supervisor.h"
@@ -19,8 +20,8 @@ enum { BUSY_PERCENT = 85, BUSY_WHEN_PAUSED_PERCENT = 50, PRIORITY = PRIORITY_MAX
 
 static struct use {
     handle_t budget;
-    uint64_t cpu_ns;
-    uint32_t busy_samples; /* in a row */
+    uint64_t cpu_ns, programs_ns;
+    uint32_t busy_samples, starving_samples; /* in a row */
     bool is_paused;
 } uses[INSTANCES_MAX];
 
@@ -35,12 +36,15 @@ static void sample(const struct instance *instance, struct use *use, uint64_t sp
     }
     use->cpu_ns = cpu_ns;
     use->busy_samples++;
-    if (!use->is_paused && use->busy_samples >= SAMPLES_TO_SPIN && percent >= (uint64_t)BUSY_PERCENT * cpus) {
+    const uint64_t programs_ns = os_control(supervisor.jobs_budget, OP_BUDGET_CPU, 0, 0, 0, 0).value;
+    use->starving_samples = programs_ns == use->programs_ns ? use->starving_samples + 1 : 1;
+    use->programs_ns = programs_ns;
+    if (!use->is_paused && use->starving_samples >= SAMPLES_TO_SPIN && percent >= (uint64_t)BUSY_PERCENT * cpus) {
         use->is_paused = true;
         os_log_error(SPINNING_LOG_PREFIX "%s takes all CPU time, and is slowed down; `service stop %s` restarts it",
                      instance->name, instance->name);
     } else if (!use->is_paused && use->busy_samples == SAMPLES_TO_REPORT) {
-        os_log_warning(SPINNING_LOG_PREFIX "%s has taken a whole CPU for a minute", instance->name);
+        os_log_warning("supervisor: %s has taken a whole CPU for a minute", instance->name);
     }
 }
 
