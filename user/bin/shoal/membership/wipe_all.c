@@ -6,6 +6,7 @@
 #include <sched/node_ranges.h>
 #include <shoal/fd.h>
 #include <stdio.h>
+#include <string.h>
 
 bool wipe_is_due(void)
 {
@@ -43,6 +44,8 @@ int wipe_other_nodes(const char *cluster_name)
     struct cluster_status status;
     if (!cluster_status_read(&status))
         return 1;
+    if (strcmp(cluster_name, status.cluster_name) != 0)
+        return fail("'%s' is not the name of this cluster: nothing was done", cluster_name);
     start_options.output = shoal_fd_handle(open("/dev/null", O_WRONLY));
     const struct control_nodes *nodes = cluster_nodes_now();
     for (const struct cluster_node *n = nodes->rows; n < nodes->rows + nodes->count; n++) {
