@@ -222,9 +222,12 @@ static err_t spawn_at_once(const struct spawn *s, struct launch_plan plan, struc
     return err || s->held ? err : control_start(spawned->control, s->deadline);
 }
 
+static bool has_spawned; /* otherwise it only waits for programs that it has found */
+
 err_t os_spawn(const struct spawn *s, struct spawned *spawned_out)
 {
     struct spawned spawned = {0};
+    has_spawned = true;
     const bool remote = is_remote(s->service);
     const struct launch_plan plan = plan_for(s, remote);
     err_t err = remote || s->contained ? spawn_at_once(s, plan, &spawned) : E_BAD_SYSCALL;
@@ -249,7 +252,11 @@ err_t os_spawn_find_again(struct spawned *spawned, uint64_t deadline)
             TRY(remote_service_again(PROCESS_ID_NODE(spawned->process_id), deadline, &service));
         else
             TRY(os_spawn_service(deadline, &service));
-        err = process_find(service, deadline, spawned->process_id, &control);
+        err = E_NOT_FOUND;
+        if (has_spawned)
+            err = process_find(service, deadline, spawned->process_id | SPAWN_FIND_OWN, &control);
+        if (err == E_NOT_FOUND) /* also from a server of release 0.7 */
+            err = process_find(service, deadline, spawned->process_id, &control);
         has_restarted = err && !os_endpoint_is_alive(service);
         os_handle_close(service);
     } while (has_restarted);

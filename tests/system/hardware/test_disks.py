@@ -95,6 +95,12 @@ def test_a_large_blank_disk_gets_its_data_partition_later(node, tmp_path):
     until(cluster, 1, "disk list", r"4096 .* log 162M, data 136M \(in use\)")
 
 
+def test_a_write_says_that_the_disk_is_being_checked(node, tmp_path):
+    cluster = boot(node, attached(blank(tmp_path / "huge", 4 << 20), "nvme-4k"))
+    until(cluster, 1, "disk list", "checking")
+    assert "a new disk is still being checked" in cluster.exec(1, "touch /data/early", HANG_S).text
+
+
 @pytest.mark.parametrize("model", ["nvme", "ahci", "virtio-scsi"])
 def test_a_failed_write_is_retried_and_a_failed_flush_is_reported(node, model):
     cluster = node(disk_model=model)

@@ -1,6 +1,7 @@
 """What programs notice when the process server or the file server restarts, or a server spins."""
 import os
 import pathlib
+import subprocess
 
 import mkimage
 import pytest
@@ -47,8 +48,30 @@ def test_an_uncollected_status_outlives_the_process_server(cluster, alice):
     assert ok(alice("cat status")) == "7\n"
 
 
-def test_a_script_ends_with_its_flock(cluster):
-    restart = "service stop fs; until ls /data; do sleep 0.1; done >/dev/null 2>&1; sleep 999"
+def test_an_upload_outlasts_the_process_server(cluster, alice):
+    with subprocess.Popen(list(map(str, [*alice.ssh, "exec >upload 2>&1; cat; exit 6"])), stdin=subprocess.PIPE, bufsize=0) as ssh:
+        ssh.stdin.write(b"first\n")
+        cluster.wait_until(lambda: alice("cat upload").stdout, "the upload begins", HANG_S)
+        shell(cluster, "service stop process; sleep 4")
+        ssh.communicate(b"second\n", HANG_S)
+    assert (ssh.returncode, ok(alice("cat upload"))) == (6, "first\nsecond\n")
+
+
+def test_a_far_program_still_ends_with_its_starter(cluster):
+    ok(cluster.ssh(1, "on 2 sleep 999 </dev/null >/dev/null 2>&1 & echo $! >/tmp/starter"))
+    cluster.wait_until(lambda: "sleep" in shell(cluster, "ps", 2), "it runs", HANG_S)
+    shell(cluster, "service stop process; sleep 1", 2)
+    shell(cluster, "on 2 sleep 1; kill -9 $(cat /tmp/starter)")
+    cluster.wait_until(lambda: "sleep" not in shell(cluster, "ps", 2), "it ends", HANG_S)
+
+
+def test_a_busy_server_is_not_reported(cluster):
+    assert "takes all CPU time" not in shell(cluster, "timeout 10 dd if=/dev/urandom of=/dev/null bs=1M; log")
+
+
+@pytest.mark.parametrize("before", ["true", "service stop process; sleep 1"])
+def test_a_script_ends_with_its_flock(cluster, before):
+    restart = f"{before}; service stop fs; until ls /data; do sleep 0.1; done >/dev/null 2>&1; sleep 999"
     assert shell(cluster, f"sh -c 'exec 9>/data/lock; flock 9; {restart}' 2>/dev/null; echo $?", 2).endswith("137\n")
     assert "since the file server has ended with its flock" in shell(cluster, "log", 2)
     cluster.wait_until(lambda: cluster.exec(2, "ls /data").status == 0, "the server is back", HANG_S)

@@ -164,6 +164,8 @@ static err_t handle_detach(struct request *r, const struct control_detach_in *in
     if (!c || r->badge & BADGE_FOUND)
         return c ? E_ACCESS : E_GONE;
     c->attached = false;
+    if (c->state == CHILD_RUNNING)
+        child_save(c);
     return E_OK;
 }
 

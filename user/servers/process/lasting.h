@@ -3,7 +3,7 @@
 
 #include <stddef.h>
 
-enum lasting_part { LASTING_ENDS = 1, LASTING_BREAKPOINTS };
+enum lasting_part { LASTING_ENDS = 1, LASTING_BREAKPOINTS, LASTING_FLOCKS };
 
 /* The bytes that the predecessor has left, or zeros. */
 void *lasting_map(enum lasting_part part, size_t bytes);

@@ -101,6 +101,7 @@ _Noreturn void os_main(const struct startup *startup)
     activity_sample();
     children_recover();
     breakpoints_recover();
+    flocks_recover();
     if (!err)
         err = os_publish_for_users("process", server_state.endpoint);
     if (!err)

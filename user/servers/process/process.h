@@ -248,7 +248,8 @@ void family_ended(struct child *c);
 
 /* flocks.c */
 PROCESS_HANDLER(flock);
-void flocks_lost(void); /* at BIT_FLOCKS_LOST */
+void flocks_recover(void); /* at the start */
+void flocks_lost(void);    /* at BIT_FLOCKS_LOST */
 
 /* groups.c: process groups, sessions and signals. */
 PROCESS_HANDLER(signal);

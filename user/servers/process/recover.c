@@ -17,7 +17,7 @@ union note {
         uint32_t pid, parent, group, session;
         uint16_t origin;
         uint8_t tree_flags, subreaper, orphan_signal, orphan_group;
-        uint8_t root : 1, fenced : 1, has_home : 1;
+        uint8_t root : 1, fenced : 1, has_home : 1, attached : 1;
     };
 };
 _Static_assert(sizeof(union note) == PROCESS_NOTE_WORDS * sizeof(uint64_t), "the kernel keeps all of it");
@@ -32,6 +32,7 @@ void child_save(const struct child *c)
                        .tree_flags = (uint8_t)c->tree_flags,
                        .root = c->root,
                        .fenced = c->fenced,
+                       .attached = c->attached,
                        .has_home = c->home != 0,
                        .subreaper = c->subreaper,
                        .orphan_signal = c->orphan_signal,
@@ -60,6 +61,7 @@ static bool restore(struct child *c, handle_t process)
     c->tree_flags = note.tree_flags;
     c->keep = c->root = note.root;
     c->fenced = note.fenced;
+    c->attached = note.attached;
     c->subreaper = note.subreaper;
     c->orphan_signal = note.orphan_signal;
     c->orphan_group = note.orphan_group;

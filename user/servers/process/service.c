@@ -6,6 +6,7 @@
 #include <idl/cluster.h>
 #include <os/capture.h>
 #include <os/service.h>
+#include <os/spawn.h>
 #include <os/startup.h>
 #include <os/syscall.h>
 #include <string.h>
@@ -111,11 +112,17 @@ static bool may_take_over(const struct request *r, const struct child *c)
 
 static err_t handle_find(struct request *r, const struct process_find_in *in, struct process_find_out *out)
 {
-    struct child *c = child_by_id(in->process_id);
+    struct child *c = child_by_id(in->process_id & ~SPAWN_FIND_OWN);
     if (!c || child_is_service(c))
         return E_NOT_FOUND;
+    const bool takes_over = in->process_id & SPAWN_FIND_OWN && may_take_over(r, c);
     out->control_give = true;
-    return child_mint(c, (may_take_over(r, c) ? 0 : BADGE_FOUND) | badge_of_user(caller_user(r)), &out->control);
+    const err_t err = child_mint(c, (takes_over ? 0 : BADGE_FOUND) | badge_of_user(caller_user(r)), &out->control);
+    if (!err && takes_over) {
+        c->owned = true;
+        c->keep = false;
+    }
+    return err;
 }
 
 static err_t handle_number(struct request *r, const struct process_number_in *in, struct process_number_out *out)

@@ -57,6 +57,10 @@ uint32_t os_spawn_status(const struct spawn_end *end);
 /* How it ended, in words: "killed by signal 2", "fault: reading at 0x0". Empty for a plain exit. */
 void os_spawn_end_text(const struct spawn_end *end, char *to, uint32_t room);
 
+/* Added to the id in process.find: the caller has started that process, and owns it again after the server's restart.
+ */
+#define SPAWN_FIND_OWN (1ull << 63)
+
 /* A process server that was started again knows its children by number. Only for a dead handle: closing a live
  * one ends an attached child. It waits for that server. */
 err_t os_spawn_find_again(struct spawned *spawned, uint64_t deadline);

@@ -5,7 +5,7 @@
  * Its input has a plain end only if the client has sent one, or the command has ended. Otherwise readers get EIO.
  *
  * A process server that was restarted does not signal a command's end. So while a command has no output left and has
- * not ended, the channel checks every PROBE_NS that its server still exists.
+ * not ended, the channel checks every PROBE_NS that its server still exists, and otherwise turns to the successor.
  */
 #include "access.h"
 #include "ssh.h"
@@ -77,6 +77,17 @@ static void end_input(struct channel *c)
     if (!c->has_terminal && c->streams[STDIN_FILENO] >= 0)
         (void)pipe_ring_expect_more(shoal_fd_handle(c->streams[STDIN_FILENO]), DEADLINE_NEVER, false);
     close_stream(&c->streams[STDIN_FILENO]);
+}
+
+/* False: the process server has restarted, and its successor does not know the program. */
+static bool follow_restart(struct channel *c)
+{
+    while (!os_endpoint_is_alive(c->program.control)) {
+        if (os_spawn_find_again(&c->program, DEADLINE_NEVER))
+            return false;
+        (void)control_watch(c->program.control, DEADLINE_NEVER, server_notification(), 1ull << (c - channels));
+    }
+    return true;
 }
 
 /* ---- requests ---- */
@@ -233,8 +244,8 @@ static int on_subsystem(ssh_session session, ssh_channel ssh, const char *name, 
 
 static void on_signal(ssh_session session, ssh_channel ssh, const char *name, void *context)
 {
-    const struct channel *c = context;
-    if (c->program.control)
+    struct channel *c = context;
+    if (c->program.control && follow_restart(c))
         signal_send(c->program.control, name);
 }
 
@@ -286,9 +297,9 @@ ssh_channel channel_open(ssh_session session, const struct identity *who)
 /* ---- the end ---- */
 
 /* A program on a terminal gets SIGHUP instead, when the terminal is closed. */
-static void kill_program(const struct channel *c)
+static void kill_program(struct channel *c)
 {
-    if (c->program.control && !c->has_terminal)
+    if (c->program.control && !c->has_terminal && follow_restart(c))
         control_kill(c->program.control, DEADLINE_NEVER, SIGKILL);
 }
 
@@ -311,20 +322,22 @@ static void channel_release(struct channel *c)
 
 void channels_kill_programs(void)
 {
-    for (const struct channel *c = channels; c < channels + CHANNELS_MAX; c++)
+    for (struct channel *c = channels; c < channels + CHANNELS_MAX; c++)
         kill_program(c);
 }
 
 /* This comes before the end of the output, since a filter may wait until the process is gone. */
-static void reap_program(struct channel *c, uint64_t deadline)
+static void reap_program(struct channel *c)
 {
-    if (os_spawn_wait(&c->program, deadline, &c->end))
+    const err_t err = os_spawn_wait(&c->program, DEADLINE_NEVER, &c->end);
+    if (err)
         c->end = (struct spawn_end){.cause = EXIT_EXITED, .code = STATUS_UNKNOWN};
     c->program_ended = true;
     os_handle_close(c->program.control);
     c->program.control = HANDLE_NONE;
-    if (c->ssh)
+    if (c->ssh && !err)
         end_input(c);
+    close_stream(&c->streams[STDIN_FILENO]);
 }
 
 static void probe_server(struct channel *c)
@@ -332,8 +345,8 @@ static void probe_server(struct channel *c)
     const uint64_t now = shoal_now_ns();
     if (now < c->probe_at_ns)
         return;
-    if (c->probe_at_ns && control_usage(c->program.control, DEADLINE_NEVER, NULL, NULL, NULL) == E_GONE)
-        reap_program(c, now + PROBE_NS);
+    if (c->probe_at_ns && !follow_restart(c))
+        reap_program(c);
     c->probe_at_ns = now + PROBE_NS;
 }
 
@@ -434,7 +447,7 @@ bool channels_step(uint64_t signalled)
     bool moved = false;
     for (struct channel *c = channels; c < channels + CHANNELS_MAX; c++) {
         if (c->program.control && signalled >> (c - channels) & 1)
-            reap_program(c, DEADLINE_NEVER);
+            reap_program(c);
         if (c->ssh && c->client_closed)
             channel_release(c);
         if (c->ssh && is_started(c))

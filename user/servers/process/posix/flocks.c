@@ -3,8 +3,9 @@
  * 1. The process that has taken a lock learns of its loss from its next call on the file, and is left alone.
  * 2. Any other process that has the open file only relies on the lock, as a shell does after `flock 9`. It would run on
  *    beside the lock's next holder, so it is killed. Only processes of the taker's user are.
- * 3. An open file is known by its badge. Nobody reports a close, so a full table is swept for badges that nobody has.
- */
+ * 3. An open file is known by its badge. Nobody reports a close, so a full table is swept for unused badges.
+ * 4. The table outlives this server. Its successor links the entries anew. */
+#include "lasting.h"
 #include "process.h"
 
 #include <base/hash_table.h>
@@ -30,12 +31,15 @@ struct flock_entry {
     bool is_open;          /* during a sweep */
 };
 
-static struct flock_entry *entries;
-static uint32_t capacity, end;
+static struct {
+    uint64_t server_serial; /* of the file server's endpoint */
+    uint32_t end;
+    struct flock_entry entries[];
+} * table;
+static uint32_t capacity;
 static struct hash_link *first_free;
 static struct hash_table by_badge;
 static handle_t file_server; /* whose badges they are; the watching thread uses it */
-static uint64_t server_serial;
 
 static struct flock_entry *find(uint64_t badge)
 {
@@ -58,7 +62,7 @@ static void each_holder(void (*visit)(struct child *, struct flock_entry *))
         for (uint32_t index = 0; c->state == CHILD_RUNNING && !child_is_service(c) &&
                                  !os_capture(system, OP_CAPTURE_HANDLE, c->process, index, (uint64_t)&h, false).err;
              index++) {
-            const bool is_file = h.object.type == OBJECT_ENDPOINT && h.object.serial == server_serial;
+            const bool is_file = h.object.type == OBJECT_ENDPOINT && h.object.serial == table->server_serial;
             struct flock_entry *entry = is_file ? find(h.object.endpoint.badge) : NULL;
             if (entry)
                 visit(c, entry);
@@ -73,7 +77,7 @@ static void mark_open(struct child *c, struct flock_entry *entry)
 
 static void forget_unmarked(void)
 {
-    for (struct flock_entry *entry = entries; entry < entries + end; entry++) {
+    for (struct flock_entry *entry = table->entries; entry < table->entries + table->end; entry++) {
         if (entry->taker && !entry->is_open)
             forget(entry);
         entry->is_open = false;
@@ -88,10 +92,16 @@ static void stop_reliant(struct child *c, struct flock_entry *entry)
     child_signal(c, SIGNAL_KILL, 0);
 }
 
+static void stop_all_reliant(void)
+{
+    if (by_badge.count)
+        each_holder(stop_reliant);
+    forget_unmarked();
+}
+
 void flocks_lost(void)
 {
-    each_holder(stop_reliant);
-    forget_unmarked();
+    stop_all_reliant();
     os_handle_close(file_server);
     file_server = HANDLE_NONE;
 }
@@ -104,21 +114,10 @@ static void watch_file_server(void *unused)
     os_signal(server_state.notification, BIT_FLOCKS_LOST);
 }
 
-static err_t make_table(void)
-{
-    capacity = FLOCKS_PER_PROCESS * server_state.capacity;
-    const size_t buckets = server_state.capacity | 1;
-    TRY(os_pages(capacity * sizeof *entries + buckets * sizeof(struct hash_link *), (void **)&entries));
-    by_badge = (struct hash_table){(struct hash_link **)(entries + capacity), buckets, 0};
-    return E_OK;
-}
-
 static err_t begin_watching(void)
 {
     struct handle_info info;
     struct os_thread *thread;
-    if (!entries)
-        TRY(make_table());
     TRY(os_lookup("fs", os_deadline_ms(LOOKUP_MS), &file_server));
     err_t err = os_handle_info(file_server, &info);
     if (!err)
@@ -128,22 +127,24 @@ static err_t begin_watching(void)
         file_server = HANDLE_NONE;
         return err;
     }
-    server_serial = info.serial;
+    if (table->server_serial != info.serial)
+        stop_all_reliant();
+    table->server_serial = info.serial;
     os_thread_detach(thread);
     return E_OK;
 }
 
 static struct flock_entry *add_entry(uint64_t badge)
 {
-    if (!first_free && end == capacity) {
+    if (!first_free && table->end == capacity) {
         each_holder(mark_open);
         forget_unmarked();
     }
     struct flock_entry *entry = HASH_ITEM(first_free, struct flock_entry, link);
     if (entry)
         first_free = entry->link.next;
-    else if (end < capacity)
-        entry = &entries[end++];
+    else if (table->end < capacity)
+        entry = &table->entries[table->end++];
     if (entry)
         hash_insert(&by_badge, &entry->link, badge);
     return entry;
@@ -158,7 +159,7 @@ PROCESS_HANDLER(flock)
     TRY(os_handle_info(in->file, &file));
     if (!file_server)
         TRY(begin_watching());
-    if (file.remote || file.serial != server_serial)
+    if (file.remote || file.serial != table->server_serial)
         return E_NOT_SUPPORTED;
     struct flock_entry *entry = find(file.badge);
     if (!in->is_held) {
@@ -173,4 +174,25 @@ PROCESS_HANDLER(flock)
     entry->taker = taker->serial;
     entry->user = taker->user;
     return E_OK;
+}
+
+void flocks_recover(void)
+{
+    const size_t bucket_count = server_state.capacity | 1;
+    capacity = FLOCKS_PER_PROCESS * server_state.capacity;
+    table = lasting_map(LASTING_FLOCKS, sizeof *table + capacity * sizeof *table->entries);
+    if (os_pages(bucket_count * sizeof *by_badge.buckets, (void **)&by_badge.buckets))
+        os_panic("process: no memory for a table");
+    by_badge.bucket_count = bucket_count;
+    for (struct flock_entry *entry = table->entries; entry < table->entries + table->end; entry++) {
+        entry->is_open = false;
+        if (entry->taker) {
+            hash_insert(&by_badge, &entry->link, entry->link.hash);
+        } else {
+            entry->link.next = first_free;
+            first_free = &entry->link;
+        }
+    }
+    if (by_badge.count && begin_watching())
+        stop_all_reliant(); /* the file server has ended too */
 }
