@@ -95,6 +95,13 @@ def session(visitor):
         yield ask
 
 
+def test_the_owner_learns_of_an_admins_reset(cluster, alice):
+    ok(alice("echo mine >/tmp/own"))
+    shell(cluster, "image reset alice")
+    assert b"an admin has reset your environment" in alice("true").stderr
+    assert alice("true").stderr == b""
+
+
 def test_an_admin_keeps_its_home(people):
     ok(people["boss"]("echo kept >~/notes"))
     assert ok(people["boss"]("cat ~/notes")) == fetch(people["boss"], "/root/notes") == "kept\n"
@@ -337,10 +344,3 @@ def test_restarts(cluster, alice):
     assert (again.stdout, again.stderr) == (b"sent\n", b"")
     cluster.type(1, "service stop names\n")
     assert b"are lost" in await_login()
-
-
-def test_the_owner_learns_of_an_admins_reset(cluster, alice):
-    ok(alice("echo mine >/tmp/own"))
-    shell(cluster, "image reset alice")
-    assert b"an admin has reset your environment" in alice("true").stderr
-    assert alice("true").stderr == b""

@@ -1,10 +1,11 @@
 """Resumed and conditional transfers of files, with curl and on several nodes. tests/host/access has each header."""
 import concurrent.futures
 import random
+import subprocess
 
 import pytest
 
-from access_clients import Api, ok, run, shell
+from access_clients import HANG_S, Api, ok, run, shell
 from clusters import booted
 
 CONTENT = random.Random(1).randbytes(400_000)
@@ -30,6 +31,19 @@ def curl(cluster, token, tmp_path):
         return run("curl", "-sS", "--fail-with-body", "--noproxy", "*", "--cacert", tmp_path / "authority",
                    "--oauth2-bearer", token, *words, f"https://127.0.0.1:{cluster.forward(node, 443)}/v1/files{path}")
     return call
+
+
+def test_an_unfinished_upload_has_no_name(cluster, token):
+    """So the loss of its node leaves nothing."""
+    folder = shell(cluster, "mktemp -d /data/shared/XXXXXX").strip()
+    shell(cluster, f"chmod 777 {folder}")
+    url = f"https://127.0.0.1:{cluster.forward(1, 443)}/v1/files{folder}/file"
+    with subprocess.Popen(["curl", "-ksSfv", "--noproxy", "*", "--oauth2-bearer", token, "--expect100-timeout", str(HANG_S),
+                           "-T", "-", "-o", "/dev/null", url], stdin=subprocess.PIPE, stderr=subprocess.PIPE) as upload:
+        assert any(b"100 Continue" in line for line in upload.stderr)
+        assert shell(cluster, f"ls -A {folder}") == ""
+        upload.communicate(b"whole\n", HANG_S)
+    assert shell(cluster, f"ls -A {folder}; cat {folder}/file") == "file\nwhole\n"
 
 
 def test_curl_resumes_a_download_and_no_upload(curl, tmp_path):

@@ -96,8 +96,8 @@ def test_a_large_blank_disk_gets_its_data_partition_later(node, tmp_path):
 
 
 def test_a_write_says_that_the_disk_is_being_checked(node, tmp_path):
-    cluster = boot(node, attached(blank(tmp_path / "huge", 4 << 20), "nvme-4k"))
-    until(cluster, 1, "disk list", "checking")
+    cluster = boot(node, attached(blank(tmp_path / "huge", 256 << 10), "nvme-4k"))
+    until(cluster, 1, "disk list", "blank check at")
     assert "a new disk is still being checked" in cluster.exec(1, "touch /data/early", HANG_S).text
 
 

@@ -59,7 +59,7 @@ uint64_t mirrors_bytes_max(void);      /* of the Budget, beside host_memory_byte
 void random_bytes(void *to, size_t bytes);
 
 /* disk.c */
-bool disk_is_being_checked(void); /* as the disk server has last said */
+bool disk_is_being_checked(void); /* for being blank; blocks */
 
 /* cluster.c */
 void cluster_await_membership(void);

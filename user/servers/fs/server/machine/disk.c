@@ -26,7 +26,6 @@ static struct disk disks[DRIVES_MAX];
 static uint32_t disk_count;
 static uint32_t recovery_ms; /* the longest of all drivers; see block.recovery */
 static bool is_checking;     /* a disk may show a data partition later */
-static bool is_reading;      /* one of those is being read, to check that it is blank */
 static uint8_t *memory;
 static uint64_t memory_bytes;
 
@@ -57,18 +56,15 @@ static err_t list_disks(handle_t server, bool is_seen[DRIVES_MAX])
         TRY(UNLOCKED(disks_open(server, DISK_DEADLINE, DISK_ROLE_DATA, 0, &first, NULL)));
         os_handle_close(first);
     }
-    for (uint32_t index = 0, checking = 0, reading = 0, bytes;; index++) {
+    for (uint32_t index = 0, checking = 0, bytes;; index++) {
         struct disk_row row;
         const err_t err = UNLOCKED(disks_list(server, DISK_DEADLINE, index, &row, sizeof row, &bytes));
         if (err) {
             is_checking = checking > 0;
-            is_reading = reading > 0;
             return err == E_NOT_FOUND ? E_OK : err;
         }
         if ((row.in_use && row.content == DISK_CHECKING) || (row.bytes && row.content == DISK_UNREADABLE))
             checking++;
-        if (row.in_use && row.content == DISK_CHECKING)
-            reading++;
         if (row.in_use && row.partition_bytes[DISK_ROLE_DATA])
             note_disk(index, &row, is_seen);
     }
@@ -76,7 +72,16 @@ static err_t list_disks(handle_t server, bool is_seen[DRIVES_MAX])
 
 bool disk_is_being_checked(void)
 {
-    return is_reading;
+    handle_t server;
+    struct disk_row row;
+    bool is_found = false;
+    if (UNLOCKED(os_lookup("disks", DISK_DEADLINE, &server)))
+        return false;
+    for (uint32_t index = 0, bytes;
+         !is_found && !UNLOCKED(disks_list(server, DISK_DEADLINE, index, &row, sizeof row, &bytes)); index++)
+        is_found = row.in_use && row.content == DISK_CHECKING;
+    os_handle_close(server);
+    return is_found;
 }
 
 err_t host_disk_count(struct fs *fs, uint32_t *count)
