@@ -49,7 +49,8 @@ def test_an_uncollected_status_outlives_the_process_server(cluster, alice):
 
 
 def test_an_upload_outlasts_the_process_server(cluster, alice):
-    with subprocess.Popen(list(map(str, [*alice.ssh, "exec >upload 2>&1; cat; exit 6"])), stdin=subprocess.PIPE, bufsize=0) as ssh:
+    command = [*map(str, alice.ssh), "exec >upload 2>&1; cat; exit 6"]
+    with subprocess.Popen(command, stdin=subprocess.PIPE, bufsize=0) as ssh:
         ssh.stdin.write(b"first\n")
         cluster.wait_until(lambda: alice("cat upload").stdout, "the upload begins", HANG_S)
         shell(cluster, "service stop process; sleep 4")
