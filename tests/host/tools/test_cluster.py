@@ -172,6 +172,8 @@ def test_genesis_is_said_once(cluster):
 
 def test_down_leaves_nothing(cluster):
     folder = cluster.folder
+    cluster.wait_shell(1, HANG_S)
+    cluster.wait_shell(2, HANG_S)
     assert len([words for words in processes_naming(folder) if "qemu-system" in words]) == 2
     cluster.down()
     assert not os.path.exists(folder)
