@@ -27,7 +27,8 @@ def test_flock_succeeds_if_its_lock_has_lasted(cluster):
 def test_flock_fails_if_its_lock_ends_with_the_file_server(cluster):
     restart = "service stop fs; sleep 999"
     said = shell(cluster, f"flock /data flock /data/lost sh -c '({restart}) >/dev/null 2>&1'; echo $?")
-    assert "flock: the lock was lost while the command ran" in said and not said.endswith("\n0\n"), said
+    # The inner flock has inherited the outer lock, so it is killed with its command.
+    assert said == "flock: the lock was lost while the command ran: I/O error\n137\n"
     cluster.wait_until(lambda: cluster.exec(1, "ls /data").status == 0, "the server is back", HANG_S)
 
 

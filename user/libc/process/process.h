@@ -80,9 +80,9 @@ static inline bool signal_is_valid(int number)
     return number > 0 && number < NSIG && number != SIGNAL_CANCEL;
 }
 
-/* Of a signal with a value, for process `to`. Only a signal to this process carries all of a pointer, and `reason`. */
 /* Whether a successor has replaced the server of that handle. Blocks while there is none. */
 bool process_server_has_restarted(handle_t used);
+/* Only a signal to this process carries `reason`. */
 int signal_send_value(pid_t to, int number, uint32_t reason, union sigval value);
 /* After this process has sent a signal: it may be pending here, and a signalfd must be readable at once. */
 void signal_sent(void);

@@ -239,7 +239,12 @@ uint32_t counters_ready(const struct open_file *file)
     const struct counter *c = &file->counter;
     if (c->type == COUNTER_INOTIFY)
         return queues_have_events(file) ? POLL_READABLE : 0;
-    return (is_due(c) ? POLL_READABLE : 0u) | (!is_timer(c) && c->count < COUNT_MAX ? POLL_WRITABLE : 0u);
+    uint32_t ready = 0;
+    if (is_due(c))
+        ready |= POLL_READABLE;
+    if (!is_timer(c) && c->count < COUNT_MAX)
+        ready |= POLL_WRITABLE;
+    return ready;
 }
 
 struct watch_source *counters_watchers(struct open_file *file)
