@@ -21,11 +21,34 @@ bool paxos_history_decode(struct paxos_history *history, const void *value, size
     return true;
 }
 
+static bool is_same_writer(struct paxos_change a, struct paxos_change b)
+{
+    return (a.writer | PAXOS_SECOND_ROLE) == (b.writer | PAXOS_SECOND_ROLE);
+}
+
+/* The entry that a change replaces, or `count`. A full history first gives up the older role of a writer, since only
+ * its last change can be in flight. The newest entry stays, so that each role's changes can be seen. */
+static uint32_t entry_to_replace(const struct paxos_history *history, struct paxos_change change)
+{
+    for (uint32_t i = 0; i < history->count; i++)
+        if (history->changes[i].writer == change.writer)
+            return i;
+    if (history->count < PAXOS_WRITERS_MAX)
+        return history->count;
+    for (uint32_t i = PAXOS_WRITERS_MAX - 1; i > 0; i--)
+        for (uint32_t newer = 0; newer < i; newer++)
+            if (is_same_writer(history->changes[i], history->changes[newer]) ||
+                is_same_writer(history->changes[i], change))
+                return i;
+    return PAXOS_WRITERS_MAX - 1;
+}
+
 struct paxos_history paxos_history_extend(const struct paxos_history *history, struct paxos_change change)
 {
     struct paxos_history next = {.version = history->version + 1, .count = 1, .changes = {change}};
-    for (uint32_t i = 0; i < history->count && next.count < PAXOS_WRITERS_MAX; i++)
-        if (history->changes[i].writer != change.writer)
+    const uint32_t replaced = entry_to_replace(history, change);
+    for (uint32_t i = 0; i < history->count; i++)
+        if (i != replaced)
             next.changes[next.count++] = history->changes[i];
     return next;
 }
@@ -43,7 +66,7 @@ enum paxos_decision paxos_decide(const struct paxos_history *current, const stru
     if (!proposed)
         return PAXOS_CONFLICT;
     for (uint32_t i = 0; i < current->count; i++)
-        if (current->changes[i].writer == change.writer)
+        if (is_same_writer(current->changes[i], change))
             return current->changes[i].operation == change.operation ? PAXOS_APPLIED : PAXOS_CONFLICT;
     bool purged = current->version <= expected->version;
     bool displaced = current->count == PAXOS_WRITERS_MAX && current->version - expected->version > PAXOS_WRITERS_MAX;

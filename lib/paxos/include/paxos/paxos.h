@@ -54,7 +54,10 @@ uint32_t paxos_agreeing(const struct paxos_votes *votes, uint32_t voter);
 
 #define PAXOS_WRITERS_MAX 16u
 
-/* A writer has at most one change in flight for each register. */
+/* A writer may set this bit in its number, and then has a second entry in the history. */
+#define PAXOS_SECOND_ROLE (1u << 31)
+
+/* A writer has at most one change in flight for each register, in its two roles together. */
 struct __attribute__((packed)) paxos_change {
     uint32_t writer;
     uint64_t operation; /* unique, not zero */
