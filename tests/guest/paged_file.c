@@ -223,7 +223,8 @@ int main(int count, char **arguments)
                    {"work", work},   {"write", write_all}, {"remap", remap}};
     const bool is_private = getenv("PRIVATE");
     REQUIRE(count >= 4);
-    file = open(arguments[2], is_private ? O_RDONLY : O_RDWR | O_CREAT, 0600);
+    /* O_CREAT must not make a reader's exit report a restart of the file server as a lost write. */
+    file = open(arguments[2], (is_private ? O_RDONLY : O_RDWR) | O_CREAT, 0600);
     REQUIRE(file >= 0);
     path = arguments[2];
     pages = strtoul(arguments[3], NULL, 10) * MIB / PAGE_BYTES;

@@ -188,7 +188,7 @@ static int adopt(const struct opening *o, uint32_t device, int flags)
         error = EINVAL;
     if (!error && flags & O_DIRECT && file_set_direct(file, true))
         error = errno;
-    if (flags & (O_CREAT | O_TRUNC))
+    if (flags & (O_CREAT | O_TRUNC) && (flags & O_ACCMODE) != O_RDONLY) /* a reader has no writes to lose */
         (void)file_modified(file);
     file_release(file);
     if (!error)
