@@ -8,10 +8,10 @@
 
 enum fault { SLOW, LOSSY, STALLED, PAUSED, CUT_OFF, FAULTS };
 
-static uint32_t laggard, running;
+static uint32_t laggard, running, laggard_calls;
 static enum fault fault;
 static uint64_t began_at[MACHINES_MAX + 1], longest;
-static bool is_ending;
+static bool is_lagging, is_ending;
 
 static void end_call(struct fs *fs, err_t err, const char *call)
 {
@@ -22,6 +22,8 @@ static void end_call(struct fs *fs, err_t err, const char *call)
              taken / MILLISECOND, fault, number_of(laggard));
     if (node != laggard)
         longest = larger(longest, taken);
+    else if (!err && is_lagging)
+        laggard_calls++;
     pause_for(below(SECOND / 5));
     began_at[node] = true_now();
 }
@@ -87,11 +89,14 @@ void scenario_laggards(void)
         spawn(on(node), program_task);
     }
     pause_for(SECOND + below(2 * SECOND));
+    is_lagging = true;
     run_fault();
+    is_lagging = false;
     is_ending = true;
     spoil_links((struct sim_link){0});
     world.nodes[laggard].disk.stalled = world.nodes[laggard].lacks_raft = false;
     while (running)
         pause_for(SECOND);
-    host_log(on(1), "beside fault %u, the longest call took %llu ms", fault, longest / MILLISECOND);
+    host_log(on(1), "beside fault %u, the longest call took %llu ms, and the laggard made %u", fault,
+             longest / MILLISECOND, laggard_calls);
 }

@@ -41,14 +41,17 @@ LONG_TESTS_simulators += $(FS_SIM),--lend,--seed,90,--seeds,60 $(FS_SIM),--lend,
 LONG_TESTS_simulators += $(FS_SIM),--scenario,thousand-flocks,--seeds,1
 SIM_TESTS += $(FS_SANITIZED),--seeds,4 $(FS_SIM),--scenario,mixed,--seeds,36
 SIM_TESTS += $(FS_SIM),--scenario,bad-links,--seeds,20 $(FS_SIM),--scenario,laggards,--seeds,20 $(FS_SIM),--scenario,laggards,--nodes,3,--seed,5400
-FS_SEEDS_OF_THREE_NODES := 800434 800919 801015 830174 830520 831128 831195 841614 900810 901270 901435 910325 911980 971164
-SIM_TESTS += $(FS_SIM),--nodes,10,--seeds,5 $(FS_SIM),--nodes,10,--seed,700023 $(FS_SIM),--nodes,10,--seed,980300 $(foreach seed,$(FS_SEEDS_OF_THREE_NODES),$(FS_SIM),--nodes,3,--seed,$(seed))
+FS_SEEDS_OF_THREE_NODES := 800434 800919 801015 830174 830520 831128 831195 841614 900810 901270 901435 910325 911980 971164 \
+  972079 972295 972472
+FS_SEEDS_OF_TEN_NODES := 700023 980023 980085 980147 980300 980362 980472 980687 980790 980897 980937 981172 981289 981322 981382
+SIM_TESTS += $(FS_SIM),--nodes,10,--seeds,5 $(foreach seed,$(FS_SEEDS_OF_TEN_NODES),$(FS_SIM),--nodes,10,--seed,$(seed)) \
+  $(foreach seed,$(FS_SEEDS_OF_THREE_NODES),$(FS_SIM),--nodes,3,--seed,$(seed))
 SIM_TESTS += $(foreach name,many-writers many-writers-on-a-small-node many-writers-on-small-disks,$(FS_SIM),--scenario,$(name))
-SIM_TESTS += $(foreach name,terms values relays full-roster clients crowd-of-readers crowd-on-slow-disks crowd-on-slow-network,$(FS_SIM),--scenario,$(name),--seeds,2)
+SIM_TESTS += $(foreach name,many-rivals terms values relays full-roster clients crowd-of-readers crowd-on-slow-disks crowd-on-slow-network,$(FS_SIM),--scenario,$(name),--seeds,2)
 LONG_TESTS_simulators += $(FS_SIM),--scenario,thousand-nodes $(FS_SIM),--numbers,large,--seeds,150 $(HASHRING_SIM)
 LONG_TESTS_simulators += $(FS_SIM),--scenario,mixed,--seed,37,--seeds,1000 $(FS_SANITIZED),--scenario,mixed,--seeds,20
 LONG_TESTS_simulators += $(FS_SIM),--scenario,bad-links,--seed,21,--seeds,500 $(FS_SANITIZED),--scenario,bad-links,--seeds,10
-LONG_TESTS_simulators += $(FS_SIM),--nodes,10,--seed,6,--seeds,50 $(FS_SIM),--nodes,100,--seeds,15
+LONG_TESTS_simulators += $(FS_SIM),--nodes,10,--seed,6,--seeds,50 $(FS_SIM),--nodes,100,--seeds,15 $(FS_SIM),--nodes,100,--seed,990087
 LONG_TESTS_simulators += $(FS_SIM),--scenario,joint-faults,--seeds,100 $(FS_SANITIZED),--scenario,joint-faults,--seeds,10
 LONG_TESTS_simulators += $(FS_SIM),--seed,94,--seeds,200 $(FS_SANITIZED),--seeds,60 $(FS_SIM),--files,100000
 

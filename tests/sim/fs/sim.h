@@ -254,6 +254,7 @@ void scenario_write_order(void);
 void scenario_terms(void);
 void scenario_bad_links(void);
 void scenario_laggards(void);
+void scenario_many_rivals(void);
 void scenario_values(void);
 void scenario_joint_commits(void);
 void scenario_joint_faults(void);

@@ -49,10 +49,22 @@ struct lock_name fs_lock_name(const char *kind, uint64_t inode, uint32_t node)
 void mutex_lock(struct mutex *mutex)
 {
     const uint32_t failures = mutex->failures;
-    while (mutex->held)
+    mutex->waiters++;
+    while (mutex->held || (mutex->failed_waiters && mutex->failures == failures))
         host_wait(&mutex->released, DEADLINE_NEVER);
+    mutex->waiters--;
     mutex->held = true;
     mutex->has_failed = mutex->failures != failures;
+    if (mutex->has_failed)
+        mutex->failed_waiters--;
+}
+
+void mutex_fail(struct mutex *mutex)
+{
+    ASSERT(mutex->held);
+    mutex->has_failed = true;
+    mutex->failures++;
+    mutex->failed_waiters = mutex->waiters;
 }
 
 void mutex_unlock(struct mutex *mutex)
@@ -75,7 +87,9 @@ struct retry retry_for(uint64_t duration)
 
 bool retry_again(struct retry *retry)
 {
-    if (retry->attempts++)
-        pause_for(host_random() % (MILLISECOND << smaller(retry->attempts, 9)));
+    if (retry->attempts++) {
+        const uint64_t pause = host_random() % (MILLISECOND << smaller(retry->attempts, 9)), now = host_now();
+        pause_for(now < retry->deadline ? smaller(pause, retry->deadline - now) : pause);
+    }
     return host_now() < retry->deadline;
 }

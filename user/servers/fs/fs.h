@@ -16,6 +16,7 @@ struct mutex {
     bool held;
     bool has_failed;   /* the holder has given up, or an earlier one did while this one waited */
     uint32_t failures; /* counts those that gave up */
+    uint32_t waiters, failed_waiters;
     struct event released;
 };
 
@@ -109,8 +110,10 @@ static inline void hash_add(struct hash_table *t, struct hash_link *link, uint64
 }
 
 void mutex_lock(struct mutex *mutex);
+/* The holder gives up. Those that wait fail too, and get the mutex before any newcomer, who might hold it as long. */
+void mutex_fail(struct mutex *mutex);
 void mutex_unlock(struct mutex *mutex);
 void pause_for(uint64_t duration);
 struct retry retry_for(uint64_t duration);
-/* Backs off for a random time. False once the deadline has passed. */
+/* Backs off for a random time, which ends at the deadline. False once the deadline has passed. */
 bool retry_again(struct retry *retry);

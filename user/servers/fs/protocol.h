@@ -44,7 +44,8 @@ enum rpc_op {
     RPC_MERGE = 13,          /* struct relayed_question, items -> nodes, items; see quorum/broadcast.h */
     RPC_FORWARD = 14,        /* the same */
     RPC_QUEUE = 15, /* a time or nothing -> nothing, at the front of the queue for `object`; see quorum/queues.h.
-                     * Or, not answered, the call of such a request: its server leaves */
+                     * Or, not answered, the call of such a request: its server leaves. With 0 for the call, the
+                     * server passes this keeper over */
     /* Served by the named store in the named epoch. In another epoch: E_STALE_FENCE and the server's roster.
      * A register gives E_BUSY while it is in doubt, and E_CORRUPT with its acceptor if its value is unreadable.
      * Release 0.2 answers operations 22 to 25 and from 48 on with E_NOT_SUPPORTED. */

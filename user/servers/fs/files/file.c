@@ -112,10 +112,8 @@ void file_put(struct file *file)
 
 err_t file_end_step(struct file *file, uint64_t began_at, err_t err)
 {
-    if (err == E_IO && file->mutex.held && host_now() >= began_at + PATIENCE) {
-        file->mutex.has_failed = true;
-        file->mutex.failures++;
-    }
+    if (err == E_IO && file->mutex.held && host_now() >= began_at + PATIENCE)
+        mutex_fail(&file->mutex);
     return err;
 }
 

@@ -24,7 +24,8 @@
 #include "quorum/ids.h"
 
 #define PENDING_PATIENCE  (2 * SECOND) /* before another server's transaction is aborted */
-#define CARRIED           UINT32_MAX   /* as `old_bytes`: only one payload follows */
+#define DISTANT_REREADS   2u /* in which a nearer server usually replaces an intent; that takes seven round trips */
+#define CARRIED           UINT32_MAX /* as `old_bytes`: only one payload follows */
 #define CARRIED_BYTES_MAX (BODY_BYTES_MAX / 2)
 
 enum state { PENDING, COMMITTED, STAGED, DELETED /* is not stored */ };
@@ -164,7 +165,7 @@ static err_t await_outcome(struct fs *fs, uint64_t id, bool *committed)
 }
 
 /* After a conflict or an undecided swap the intent is gone too. E_BUSY: somebody else is about to. */
-static err_t resolve(struct fs *fs, const struct value *intent, bool gives_way)
+static err_t resolve(struct fs *fs, const struct value *intent, bool gives_way, struct queue_places *places)
 {
     bool committed;
     if (!transaction_of(intent))
@@ -172,20 +173,22 @@ static err_t resolve(struct fs *fs, const struct value *intent, bool gives_way)
     TRY(await_outcome(fs, transaction_of(intent), &committed));
     if (gives_way && handover_request(fs, intent) != E_OK)
         return E_BUSY;
-    struct swap swap = {.expected = intent, .payload = outcome_of_intent(intent, committed)};
+    struct swap swap = {.expected = intent, .payload = outcome_of_intent(intent, committed), .places = places};
     register_swap_many(fs, &swap, 1);
     value_drop(swap.result);
     return swap.err == E_CONFLICT || swap.is_undecided ? E_OK : swap.err;
 }
 
-err_t record_read(struct fs *fs, uint64_t id, struct value **value)
+err_t record_read_queued(struct fs *fs, uint64_t id, struct queue_places *places, struct value **value)
 {
     struct retry polite = retry_for(HEDGE_DELAY);
-    for (;;) {
+    for (uint32_t reads = 1;; reads++) {
         TRY(register_read(fs, id, value));
         if (record_type(*value) != RECORD_INTENT)
             return E_OK;
-        err_t err = resolve(fs, *value, host_now() < polite.deadline);
+        err_t err = E_OK;
+        if (reads > DISTANT_REREADS || !rpc_is_distant(fs, id))
+            err = resolve(fs, *value, host_now() < polite.deadline, places);
         value_drop(*value);
         *value = NULL;
         if (err == E_BUSY)
@@ -193,6 +196,11 @@ err_t record_read(struct fs *fs, uint64_t id, struct value **value)
         else
             TRY(err);
     }
+}
+
+err_t record_read(struct fs *fs, uint64_t id, struct value **value)
+{
+    return record_read_queued(fs, id, NULL, value);
 }
 
 /* ---- changes after a staged transaction ---- */
@@ -534,6 +542,18 @@ err_t transactions_finish(struct fs *fs, struct slice transactions)
     release(values);
     array_free(&targets);
     return err;
+}
+
+/* A read leaves this server's own intents in place (rule 5). */
+err_t record_remove_intent(struct fs *fs, uint64_t id)
+{
+    struct value *value;
+    TRY(record_read(fs, id, &value));
+    const uint64_t transaction = transaction_of(value);
+    value_drop(value);
+    if (!transaction)
+        return E_OK;
+    return transactions_finish(fs, SLICE_OF(transaction));
 }
 
 err_t transaction_recover(struct fs *fs, uint64_t id)

@@ -21,6 +21,11 @@ uint32_t record_type(const struct value *value);
 struct slice record_if_committed(const struct value *value);
 /* As register_read, but never returns an intent. */
 err_t record_read(struct fs *fs, uint64_t id, struct value **value);
+/* The same for an operation that may change the register next. If the read has to queue, the operation keeps the place.
+ */
+err_t record_read_queued(struct fs *fs, uint64_t id, struct queue_places *places, struct value **value);
+/* Afterwards other servers meet no intent of an earlier transaction in the register. */
+err_t record_remove_intent(struct fs *fs, uint64_t id);
 /* As register_swap, for a register that transactions change. `creation` is NULL, or a first write for the same step. */
 err_t record_swap(struct fs *fs, struct swap change, struct swap *creation, struct value **result);
 /* Must succeed before such a register's value is replaced in any other way. */

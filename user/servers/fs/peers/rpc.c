@@ -93,6 +93,11 @@ uint64_t rpc_quorum_peak(struct fs *fs, uint64_t id)
     return of_quorum(fs, id, peak_of);
 }
 
+bool rpc_is_distant(struct fs *fs, uint64_t id)
+{
+    return rpc_quorum_peak(fs, id) > HEDGE_DELAY;
+}
+
 uint64_t rpc_longest_peak(struct fs *fs, const struct node_set *nodes)
 {
     uint64_t longest = 0;
@@ -103,7 +108,7 @@ uint64_t rpc_longest_peak(struct fs *fs, const struct node_set *nodes)
 
 bool rpc_is_slow(struct fs *fs, uint32_t node, uint64_t id)
 {
-    if (peak_of(fs, node) <= HEDGE_DELAY || !fs->roster)
+    if ((peak_of(fs, node) <= HEDGE_DELAY && host_now() >= fs_peer(fs, node)->late_until) || !fs->roster)
         return false;
     rpc_ping(fs, node); /* since other requests now avoid it */
     return peak_of(fs, node) > 2 * rpc_quorum_peak(fs, id);
@@ -138,8 +143,11 @@ static void note_call(struct peer *peer, const struct rpc_header *header)
 }
 
 /* The estimate falls faster than it rises, so that one pause is soon forgotten. */
-static void note_reply(struct peer *peer, uint64_t call)
+static void note_reply(struct fs *fs, uint32_t node, uint64_t call)
 {
+    struct peer *peer = fs_peer(fs, node);
+    if (rpc_is_silent(fs, node))
+        peer->returned_at = host_now();
     peer->silent_since = 0;
     if (call != peer->timed_call)
         return;
@@ -150,6 +158,8 @@ static void note_reply(struct peer *peer, uint64_t call)
     const uint64_t kept_ms = (PEAK_MEMORY - smaller(host_now() - peer->measured_at, PEAK_MEMORY)) / MILLISECOND;
     peer->peak = larger(peer->peak * kept_ms / (PEAK_MEMORY / MILLISECOND), smaller(taken, PEAK_MAX));
     peer->measured_at = host_now();
+    if (taken > HEDGE_DELAY)
+        peer->late_until = host_now() + PEAK_MEMORY;
 }
 
 void rpc_start(struct fs *fs, struct call *call, struct event *answered, uint32_t node, struct rpc_header header,
@@ -271,7 +281,7 @@ static void exchange_rosters(struct fs *fs, const struct envelope *reply)
 static void receive_reply(struct fs *fs, struct envelope *reply)
 {
     err_t err = reply->header.version == PROTOCOL_VERSION ? reply->header.err : E_NOT_SUPPORTED;
-    note_reply(fs_peer(fs, reply->node), reply->header.call);
+    note_reply(fs, reply->node, reply->header.call);
     if (err == E_STALE_FENCE)
         exchange_rosters(fs, reply);
     if (reply->header.store) {

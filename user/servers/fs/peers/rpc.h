@@ -3,8 +3,8 @@
  *   - A reply is matched by the call's id. One that comes after rpc_cancel or rpc_end is dropped.
  *   - A replica that rejects an epoch exchanges rosters with the caller, so both end up with the newer one.
  *   - One call at a time to each node is timed. The *patience* with that node follows those round trips.
- *   - Its *peak* is the longest of its recent round trips. It is *slow* if that exceeds HEDGE_DELAY, and twice the peak
- *     of a quorum. So a lossy link is slow too, and nobody is slow where all are.
+ *   - Its *peak* is the longest of its recent round trips. It is *slow* if one of them exceeded HEDGE_DELAY, and its
+ *     peak is twice that of a quorum. So a lossy link is slow too, and nobody is slow where all are.
  *   - A node is *silent* from the first call after its last reply. */
 #pragma once
 
@@ -43,11 +43,12 @@ struct call {
 struct peer {
     uint64_t round_trip; /* smoothed */
     uint64_t peak, measured_at;
+    uint64_t late_until; /* its last round trip above HEDGE_DELAY counts until then */
     uint64_t timed_call, timed_at;
+    uint64_t returned_at;                      /* when a reply last ended a long silence */
     uint64_t silent_since, pinged_at;          /* the first is 0 after a reply */
     uint64_t suspected_since, suspected_until; /* see quorum/probes.h */
     bool has_failed_probe;                     /* so it is of a later release than 0.7 */
-    bool is_away;                              /* it was silent at the end of its last probe */
     bool has_returned;                         /* from a silence, during this suspicion */
     uint64_t awaited_until;                    /* for kept_states_broadcast; 0: it has answered */
     uint64_t crowding_told_at;
@@ -92,6 +93,7 @@ struct placement rpc_place(struct fs *fs, uint64_t object);
 uint64_t rpc_patience(struct fs *fs, uint32_t node);
 uint64_t rpc_quorum_patience(struct fs *fs, uint64_t id); /* with all replicas of the object but the slowest */
 uint64_t rpc_quorum_peak(struct fs *fs, uint64_t id);     /* the same for the peak */
+bool rpc_is_distant(struct fs *fs, uint64_t id);          /* whether this server is slow to reach that quorum */
 uint64_t rpc_longest_peak(struct fs *fs, const struct node_set *nodes);
 bool rpc_is_slow(struct fs *fs, uint32_t node, uint64_t id); /* against that quorum */
 /* Whether the node is a suspect, or slow. Work that another can do then passes it over. */

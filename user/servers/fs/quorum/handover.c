@@ -67,8 +67,10 @@ err_t handover_request(struct fs *fs, const struct value *value)
         return E_OK;
     const err_t err = ask(fs, writer, value);
     struct value *cached = err ? NULL : cached_under(fs, value->id, value->ballot);
-    if (cached)
+    if (cached) {
         cached->promised = true;
+        cached->promised_at = host_now();
+    }
     value_drop(cached);
     return err == E_CONFLICT || err == E_BUSY ? err : E_OK;
 }

@@ -85,6 +85,14 @@ bool lease_is_confirmed(const struct fs *fs, uint32_t tenure)
     return tenure == fs->lease->tenure && (fs->lease->unavailable || fs->lease->epoch == fs->roster->epoch);
 }
 
+/* Blocks. */
+static err_t ask_newest(struct fs *fs, uint64_t *fence)
+{
+    const err_t err = host_lock_newest(fs, lease_name(fs), fence);
+    fs->lease->is_cut_off = err != E_OK;
+    return err;
+}
+
 err_t lease_confirm(struct fs *fs, uint32_t tenure, uint64_t deadline)
 {
     struct retry retry = {.deadline = deadline};
@@ -96,7 +104,7 @@ err_t lease_confirm(struct fs *fs, uint32_t tenure, uint64_t deadline)
                 return E_OK;
         } else if (!held) {
             host_wait(&fs->lease->changed, deadline);
-        } else if (host_lock_newest(fs, lease_name(fs), &newest) != E_OK) {
+        } else if (ask_newest(fs, &newest) != E_OK) {
             continue;
         } else if (newest != held) {
             note_loss(fs, held);

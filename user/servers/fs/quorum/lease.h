@@ -12,6 +12,7 @@
 struct node_lease {
     struct grant grant;
     bool unavailable; /* the lock table is full; see rule 4 in lease.c */
+    bool is_cut_off;  /* the lock service has not answered the last confirmation */
     uint32_t tenure;  /* rises when the lease is lost */
     uint32_t epoch;   /* the lease was confirmed after this epoch began */
     struct event changed;

@@ -36,35 +36,40 @@ static uint64_t suspect(struct peer *peer, uint64_t since)
 {
     if (host_now() >= peer->suspected_until) {
         peer->suspected_since = smaller(since, peer->silent_since ? peer->silent_since : since);
-        peer->is_away = peer->has_returned = false;
+        peer->has_returned = false;
     }
     peer->suspected_until = host_now() + SUSPICION_TIME;
     return peer->suspected_since;
 }
 
 /* Rule 2. */
-static void note_return(struct fs *fs, uint32_t node)
+static void note_return(struct peer *peer)
 {
-    struct peer *peer = fs_peer(fs, node);
-    if (peer->has_returned || rpc_is_silent(fs, node))
+    if (peer->has_returned || peer->returned_at <= peer->suspected_since)
         return;
     peer->has_returned = true;
-    peer->suspected_since = host_now();
+    peer->suspected_since = peer->returned_at;
+}
+
+/* How long a call is awaited before its server is probed. */
+static uint64_t time_to_probe(struct fs *fs, uint32_t node)
+{
+    const struct peer *peer = fs_peer(fs, node);
+    if (host_now() < peer->suspected_until)
+        return host_now() < peer->suspected_since + SILENCE ? HEDGE_DELAY : 0;
+    return rpc_is_silent(fs, node) ? HEDGE_DELAY : PROBE_INTERVAL;
 }
 
 enum verdict probes_await(struct fs *fs, struct call *call, uint64_t id)
 {
     const uint32_t node = call->node;
     const uint64_t began_at = host_now();
-    bool was_silent = rpc_is_silent(fs, node);
-    const bool is_suspected = began_at < fs_peer(fs, node)->suspected_until || was_silent;
-    if (rpc_wait(call, began_at + (is_suspected ? HEDGE_DELAY : PROBE_INTERVAL)) == E_OK)
+    if (rpc_wait(call, began_at + time_to_probe(fs, node)) == E_OK)
         return SERVER_WORKS;
     rpc_ping(fs, node);
     const uint64_t lost_at = suspect(fs_peer(fs, node), began_at) + SILENCE;
     const uint64_t least = CONFIRMATION_TIME + rpc_patience(fs, node);
     const bool is_due = host_now() + least >= lost_at, may_give_up = is_due && confirm_own_lease(fs) == E_OK;
-    was_silent |= rpc_is_silent(fs, node);
     const uint64_t deadline = larger(host_now() + least, may_give_up ? lost_at : lost_at - least);
     if (call->err == E_OK || probe(fs, call, id, deadline)) {
         fs_peer(fs, node)->suspected_until = 0;
@@ -73,9 +78,7 @@ enum verdict probes_await(struct fs *fs, struct call *call, uint64_t id)
     struct peer *peer = fs_peer(fs, node);
     if (is_due && !may_give_up)
         peer->suspected_since = host_now();
-    if (was_silent || peer->is_away)
-        note_return(fs, node);
-    peer->is_away = rpc_is_silent(fs, node);
+    note_return(peer);
     if (may_give_up && peer->suspected_until && host_now() >= peer->suspected_since + SILENCE)
         return SERVER_LOST;
     return SERVER_SUSPECTED;

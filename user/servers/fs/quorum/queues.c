@@ -1,10 +1,14 @@
 #include "quorum/queues.h"
 #include "quorum/handover.h"
+#include "quorum/lease.h"
 
 #define WAIT_LIMIT    (RPC_PATIENCE / 2) /* of one request */
 #define CHANGE_PHASES 5u                 /* that a change takes, each within the patience with a replica */
 #define STARVED_TIME  (PATIENCE / 2)
 #define KEEPER_TICK   (SECOND / 4)
+#define COURTESY      (3 * SECOND) /* for which an operation waits for starved servers, in all its queues */
+#define MOVED_TIME    (PATIENCE / 2)
+#define PASSED_OVER   0u /* in place of the call that a server gives up */
 
 _Static_assert(WAIT_LIMIT + 2 * KEEPER_TICK < RPC_PATIENCE, "a keeper answers in time");
 
@@ -29,18 +33,29 @@ struct kept_queue {
     uint64_t id;
     uint32_t front; /* the node, or 0 */
     uint64_t front_call, front_until;
-    struct waiter granted; /* without its request */
-    struct array waiters;  /* the oldest operation last */
+    struct waiter granted;   /* without its request */
+    struct array waiters;    /* the oldest operation last */
+    uint32_t passed_over_by; /* the last server that has said so */
+    uint64_t moved_until;    /* another replica keeps it until then */
 };
 
 /* ---- the caller ---- */
+
+static void tell_keeper(struct fs *fs, uint32_t keeper, uint64_t id, uint64_t call)
+{
+    struct buffer *body = buffer_join(SLICE_OF(call), NO_BYTES);
+    rpc_notify(fs, keeper, (struct rpc_header){.op = RPC_QUEUE, .object = id}, body);
+    buffer_drop(body);
+}
 
 static err_t ask(struct fs *fs, uint32_t keeper, uint64_t id, struct queue_places *places)
 {
     struct call call;
     struct event answered = {0};
     const uint64_t phase = larger(rpc_quorum_patience(fs, id), 2 * rpc_quorum_peak(fs, id));
-    const struct queue_request request = {CHANGE_PHASES * phase, host_now() - places->since};
+    struct queue_request request = {CHANGE_PHASES * phase, host_now() - places->since};
+    if (rpc_is_distant(fs, id) && ids_contain(array_slice(&fs->queues->awaited), id))
+        request.age += STARVED_TIME;
     struct buffer *body = buffer_join(SLICE_OF(request), NO_BYTES);
     rpc_start(fs, &call, &answered, keeper, (struct rpc_header){.op = RPC_QUEUE, .object = id}, body);
     buffer_drop(body);
@@ -50,6 +65,8 @@ static err_t ask(struct fs *fs, uint32_t keeper, uint64_t id, struct queue_place
         array_add(&places->held, SLICE_OF(place));
         ids_set(&fs->queues->fronts, id, true);
     }
+    if (call.pending) /* or the others would wait for a front that nobody uses */
+        tell_keeper(fs, keeper, id, call.id);
     rpc_end(fs, &call);
     return err;
 }
@@ -61,9 +78,7 @@ static void leave_from(struct fs *fs, struct queue_places *places, uint64_t id)
         const struct place last = ((const struct place *)places->held.at)[places->held.bytes / sizeof last - 1];
         if (last.id < id)
             return;
-        struct buffer *body = buffer_join(SLICE_OF(last.call), NO_BYTES);
-        rpc_notify(fs, last.keeper, (struct rpc_header){.op = RPC_QUEUE, .object = last.id}, body);
-        buffer_drop(body);
+        tell_keeper(fs, last.keeper, last.id, last.call);
         ids_set(&fs->queues->fronts, last.id, false);
         places->held.bytes -= sizeof last;
     }
@@ -88,7 +103,8 @@ bool queues_await_front(struct fs *fs, struct queue_places *places, uint64_t id)
             return false;
     }
     leave_from(fs, places, id);
-    if (ids_contain(array_slice(&fs->queues->fronts), id) || !fs_has_level(fs, LEVEL_MANY_NODES))
+    if (ids_contain(array_slice(&fs->queues->fronts), id) || fs->lease->is_cut_off ||
+        !fs_has_level(fs, LEVEL_MANY_NODES))
         return false;
     const struct placement placement = rpc_place(fs, id);
     if (!places->since)
@@ -100,6 +116,8 @@ bool queues_await_front(struct fs *fs, struct queue_places *places, uint64_t id)
             err = ask(fs, keeper, id, places);
         if (!err)
             return true;
+        if (i + 1 < placement.count && rpc_is_slow(fs, keeper, id))
+            tell_keeper(fs, keeper, id, PASSED_OVER);
     }
     return false;
 }
@@ -152,13 +170,27 @@ static struct waiter waiter_of(struct envelope *envelope)
                            (int64_t)(host_now() - request.age)};
 }
 
-/* Rule 2. */
-static void shorten_front_time(struct fs *fs, struct kept_queue *q, uint64_t time)
+static const struct waiter *next_waiter(const struct kept_queue *q)
 {
+    return (const struct waiter *)q->waiters.at + q->waiters.bytes / sizeof(struct waiter) - 1;
+}
+
+static uint64_t age_of(const struct waiter *waiter)
+{
+    return host_now() - (uint64_t)waiter->since;
+}
+
+/* Rule 2. */
+static void shorten_front_time(struct fs *fs, struct kept_queue *q, const struct waiter *waiter)
+{
+    uint64_t time = waiter->front_time;
     if (!q->front)
         return;
-    if (q->granted.front_time > 2 * time || rpc_is_slow(fs, q->front, q->id))
-        time = q->granted.since + (int64_t)STARVED_TIME < (int64_t)host_now() ? FRONT_TIME : HEDGE_DELAY;
+    if (q->granted.front_time > 2 * time || rpc_is_slow(fs, q->front, q->id)) {
+        time = HEDGE_DELAY;
+        if (age_of(&q->granted) > STARVED_TIME)
+            time = larger(time, COURTESY - smaller(age_of(waiter), COURTESY));
+    }
     q->front_until = smaller(q->front_until, host_now() + time);
 }
 
@@ -169,8 +201,8 @@ static void advance(struct fs *fs, struct kept_queue *q)
     if (host_now() >= q->front_until || node_set_has(&fs->rpc->suspects, q->front))
         q->front = 0;
     while (!q->front && q->waiters.bytes) {
-        q->waiters.bytes -= sizeof q->granted;
-        const struct waiter *next = (const struct waiter *)q->waiters.at + q->waiters.bytes / sizeof *next;
+        const struct waiter *next = next_waiter(q);
+        q->waiters.bytes -= sizeof *next;
         if (!node_set_has(&fs->rpc->suspects, next->request->node)) {
             q->front = next->request->node;
             q->front_call = next->request->header.call;
@@ -178,19 +210,22 @@ static void advance(struct fs *fs, struct kept_queue *q)
             q->granted = *next;
         }
         if (q->waiters.bytes)
-            shorten_front_time(fs, q, next[-1].front_time);
+            shorten_front_time(fs, q, next_waiter(q));
         rpc_reply(fs, next->request, q->front ? E_OK : E_AGAIN, NULL);
     }
 }
 
-static void reject_overdue(struct fs *fs, struct kept_queue *q)
+/* Rules 1 and 5. `given_up` is a call that its server no longer waits for, or 0. */
+static void reject_waiters(struct fs *fs, struct kept_queue *q, uint64_t given_up)
 {
     struct waiter *kept = q->waiters.at;
     EACH (const struct waiter, waiter, q->waiters) {
-        if (host_now() < waiter->rejected_at)
-            *kept++ = *waiter;
-        else
+        if (host_now() < q->moved_until)
+            rpc_reply(fs, waiter->request, E_NOT_FOUND, NULL);
+        else if (host_now() >= waiter->rejected_at || waiter->request->header.call == given_up)
             rpc_reply(fs, waiter->request, E_AGAIN, NULL);
+        else
+            *kept++ = *waiter;
     }
     q->waiters.bytes = (size_t)(kept - (struct waiter *)q->waiters.at) * sizeof *kept;
 }
@@ -199,7 +234,7 @@ static void drop_unused(struct array *queues)
 {
     struct kept_queue *kept = queues->at;
     EACH (struct kept_queue, q, *queues) {
-        if (q->front)
+        if (q->front || host_now() < q->moved_until)
             *kept++ = *q;
         else
             array_free(&q->waiters);
@@ -212,8 +247,12 @@ static void keeper_task(struct fs *fs, void *unused)
     for (uint64_t idle_until = host_now() + PATIENCE; fs->queues->kept.bytes || host_now() < idle_until;
          pause_for(KEEPER_TICK)) {
         EACH (struct kept_queue, q, fs->queues->kept) {
+            if (q->front && q->waiters.bytes) { /* it may only now turn out to be slow */
+                rpc_ping(fs, q->front);
+                shorten_front_time(fs, q, next_waiter(q));
+            }
             advance(fs, q);
-            reject_overdue(fs, q);
+            reject_waiters(fs, q, 0);
             idle_until = host_now() + PATIENCE;
         }
         drop_unused(&fs->queues->kept);
@@ -231,9 +270,18 @@ static struct kept_queue *find_queue(struct fs *fs, uint64_t id)
     return array_add(&fs->queues->kept, SLICE_OF(first));
 }
 
+/* Rule 1. One such server may be slow itself. */
+static void note_passed_over(struct kept_queue *q, uint32_t node)
+{
+    if (q->passed_over_by && q->passed_over_by != node)
+        q->moved_until = host_now() + MOVED_TIME;
+    q->passed_over_by = node;
+}
+
 void queues_serve(struct fs *fs, struct envelope *request)
 {
     struct kept_queue *q = find_queue(fs, request->header.object);
+    uint64_t given_up = 0;
     node_set_remove(&fs->rpc->suspects, request->node);
     if (request->header.call) {
         const struct waiter waiter = waiter_of(request), *others = q->waiters.at;
@@ -241,12 +289,17 @@ void queues_serve(struct fs *fs, struct envelope *request)
         while (younger < q->waiters.bytes / sizeof waiter && others[younger].since > waiter.since)
             younger++;
         array_insert(&q->waiters, younger * sizeof waiter, SLICE_OF(waiter));
-        shorten_front_time(fs, q, waiter.front_time);
+        shorten_front_time(fs, q, &waiter);
     } else {
-        if (slices_equal(buffer_slice(request->body), SLICE_OF(q->front_call)))
+        (void)slice_get(buffer_slice(request->body), &given_up, sizeof given_up);
+        if (given_up == q->front_call)
             q->front = 0;
+        if (given_up == PASSED_OVER)
+            note_passed_over(q, request->node);
         envelope_free(request);
     }
+    if ((given_up && given_up != q->front_call) || host_now() < q->moved_until)
+        reject_waiters(fs, q, given_up);
     advance(fs, q);
     if (!fs->queues->has_task)
         host_spawn(fs, keeper_task, NULL);

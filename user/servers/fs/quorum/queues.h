@@ -1,16 +1,20 @@
 /* The servers that want to change one register queue for it. If they tried at random times, each would overtake the
  * others' ballots, and among dozens none would finish.
  *
- * 1. The queue is on the first of the register's replicas that does not lag, its *keeper*, and only in memory.
+ * 1. The queue is on the first of the register's replicas that does not lag, its *keeper*, and only in memory. A server
+ *    that passes over a slow replica tells it so. Once two have, that replica sends all others on too. Those that had
+ *    not yet noticed would otherwise wait in a second queue, and be overtaken.
  * 2. One server at a time is at the *front*, until it leaves or for FRONT_TIME. Its tasks share that place. Each
  *    request says how long a change may take by its server's round trips, and waits no longer for one front. It waits
- *    only briefly for a much slower server, unless that one is *starved*: its operation has queued for long.
+ *    only briefly for a much slower server, unless that one is *starved*: its operation has queued for long, or others
+ *    wait for its change. The request then waits until its own operation has queued for COURTESY.
  * 3. A register's last writer need not queue until another server has asked it for its promise (handover.c).
  * 4. An operation takes its places in the order of the registers' ids, so two operations never wait for each other.
  * 5. The keeper rejects a request before the caller would take it for silent. The caller then queues again, and
  *    loses nothing, since the oldest operation is next. The requests of a server that has overstayed or failed are
- *    rejected too.
- * 6. Safety does not depend on queues. A server that reaches no keeper goes on without a place. */
+ *    rejected too. A caller that stops waiting withdraws its request.
+ * 6. Safety does not depend on queues. A server that reaches no keeper goes on without a place. So does one that is cut
+ *    off from the lock service, since it would wait for its lease at the front. */
 #pragma once
 
 #include "quorum/register.h"
@@ -24,8 +28,9 @@ struct queue_places {
 };
 
 struct queues {
-    struct array kept;   /* see queues.c */
-    struct array fronts; /* the ids for which this server is at the front */
+    struct array kept;    /* see queues.c */
+    struct array fronts;  /* the ids for which this server is at the front */
+    struct array awaited; /* the ids for which other servers wait until this one has made its change */
     bool has_task;
 };
 

@@ -7,8 +7,9 @@
  *   - A program's change is sent only in an epoch in which the node's lease was confirmed.
  *   - A change that a snapshot has overtaken is first made impossible, like one that conflicts, and then begun anew.
  *     A joint change that any epoch has overtaken is made impossible too, and ends as a conflict.
- *   - The history tells whether a value was chosen only until 16 other writers have followed. So a proposal that was
+ *   - The history tells whether a value was chosen only until 15 other servers have followed. So a proposal that was
  *     outbid after it had sent its value reads the history at once, and does not queue until it knows the outcome.
+ *   - A proposal that was outbid, and then finds that another change was chosen, ends without an accept.
  *   - Any other proposal that was outbid queues for its next attempt. It does not queue while its server holds another
  *     place, since the places would be out of order. */
 #include "quorum/register.h"
@@ -45,10 +46,12 @@ struct proposal {
     struct buffer *encoded;       /* the new value */
     struct paxos_change change;
     struct conditions conditions;
+    struct queue_places *places; /* as in struct swap */
     struct versioning versioning;
     bool unused_id, has_missed_cut;
     bool was_outbid;          /* by a ballot or an epoch, in its last phase, among a quorum that answers */
     bool was_rejected;        /* the same by any replica. The phase may then have ended before a slow one answered */
+    bool has_rivals;          /* it was outbid in any phase */
     bool follows;             /* another one in its batch */
     bool is_applied;          /* a later value has shown that the new one was chosen */
     uint32_t sent;            /* accepts of the new value whose outcome is unknown */
@@ -70,6 +73,7 @@ static void inherit_promise(struct fs *fs, struct value *value)
     struct value *cached = register_cached(fs, value->id);
     if (cached && paxos_compare(cached->ballot, value->ballot) == 0) {
         value->promised = cached->promised;
+        value->promised_at = cached->promised_at;
         value->is_taken = cached->is_taken;
         cached->promised = false;
     }
@@ -153,6 +157,7 @@ static void end_phase(struct proposal *p)
     p->was_rejected = rejected != 0;
     p->was_outbid = rejected && !paxos_is_quorum(f->placement.config, granted) &&
                     paxos_is_quorum(f->placement.config, granted | rejected | fanout_expected(f));
+    p->has_rivals |= p->was_outbid;
     fanout_end(&p->requests);
     p->phase = PHASE_NONE;
 }
@@ -216,7 +221,7 @@ static err_t finish_accept(struct proposal *p)
         err = remember(p->fs, p->id, p->ballot, encoded, &p->chosen);
     if (!err) {
         p->chosen->promised = paxos_next(p->ballot).round % OVERTAKE_ROUNDS != 0;
-        p->fs->registers->chosen_at = host_now();
+        p->chosen->promised_at = p->fs->registers->chosen_at = host_now();
     }
     end_phase(p);
     return err;
@@ -254,6 +259,36 @@ static uint32_t voter_to_follow(struct fanout *f, struct paxos_votes votes)
     return paxos_newest(&votes);
 }
 
+/* A value is only ever built on a chosen one. So any replica's value that is two versions beyond the expected one tells
+ * which change was chosen in between, even if it is never chosen itself. So does the next version, if a quorum has it.
+ */
+static enum paxos_decision outcome_in_replies(const struct proposal *p, const struct fanout *f, bool trusts_quorum)
+{
+    const struct paxos_votes votes = count_votes(f);
+    for (uint32_t i = 0; i < f->placement.count; i++) {
+        struct paxos_history history;
+        if (!(votes.voters >> i & 1) || paxos_compare(votes.accepted[i], p->expected->ballot) <= 0)
+            continue;
+        const struct slice value = value_in_reply(f, i);
+        const bool is_chosen = trusts_quorum && paxos_is_quorum(f->placement.config, paxos_agreeing(&votes, i));
+        if (!paxos_history_decode(&history, value.at, value.bytes) ||
+            history.version < p->expected->history.version + (is_chosen ? 1 : 2))
+            continue;
+        const enum paxos_decision outcome = paxos_decide(&history, &p->expected->history, p->change, p->sent > 0);
+        if (outcome != PAXOS_UNKNOWN)
+            return outcome;
+    }
+    return PAXOS_UNKNOWN;
+}
+
+/* A change that has lost needs no accept phase. That phase would leave it the promise, but not among rivals. The
+ * voters have outlasted a rollback, so their quorum can be trusted. */
+static bool has_lost_to_rivals(const struct proposal *p)
+{
+    return p->has_rivals && p->expected && !p->is_applied &&
+           outcome_in_replies(p, &p->requests, true) == PAXOS_CONFLICT;
+}
+
 /* Blocks, and then begins the accept phase. */
 static err_t finish_prepare(struct proposal *p)
 {
@@ -262,6 +297,8 @@ static err_t finish_prepare(struct proposal *p)
     struct paxos_votes votes = count_votes(f);
     if (!err && !votes.voters)
         err = E_CORRUPT;
+    if (!err && has_lost_to_rivals(p))
+        err = E_CONFLICT;
     struct buffer *reply = err ? NULL : buffer_hold(f->calls[voter_to_follow(f, votes)].reply);
     end_phase(p);
     if (!err) {
@@ -270,6 +307,15 @@ static err_t finish_prepare(struct proposal *p)
     }
     buffer_drop(reply);
     return err;
+}
+
+/* Many writers may have overtaken an old promise. If a replica is silent, only the history would then tell what
+ * became of the accept, and it may no longer do so. */
+static bool may_use_promise(const struct value *value)
+{
+    if (value->history.count > PAXOS_WRITERS_MAX / 2 && host_now() > value->promised_at + HEDGE_DELAY)
+        return false;
+    return value->promised;
 }
 
 /* The prepare phase is not needed for an id that nobody else writes, or with a promise left from the last accept. */
@@ -283,7 +329,7 @@ static err_t try_one_phase(struct proposal *p)
     err_t err = E_AGAIN;
     if (cached && cached->history.version > p->expected->history.version) {
         err = E_CONFLICT;
-    } else if (cached && cached->promised && value_same(cached, p->expected)) {
+    } else if (cached && may_use_promise(cached) && value_same(cached, p->expected)) {
         cached->promised = false;
         err = begin_accept(p, paxos_next(cached->ballot), buffer_slice(p->encoded));
     }
@@ -362,33 +408,16 @@ static void unclaim_all(struct fs *fs, const struct proposal *batch, size_t coun
     host_wake(&fs->registers->unclaimed);
 }
 
-/* A value is only ever built on a chosen one. So any replica's value that is two versions beyond the expected one tells
- * which change was chosen in between, even if it is never chosen itself. */
-static enum paxos_decision outcome_in_reply(const struct proposal *p, const struct fanout *f, uint32_t replica)
-{
-    struct paxos_acceptor acceptor;
-    struct paxos_history history;
-    const struct slice value = value_in_reply(f, replica);
-    if (!slice_get(buffer_slice(f->calls[replica].reply), &acceptor, sizeof acceptor) ||
-        paxos_compare(acceptor.accepted, p->expected->ballot) <= 0 ||
-        !paxos_history_decode(&history, value.at, value.bytes) || history.version < p->expected->history.version + 2)
-        return PAXOS_UNKNOWN;
-    return paxos_decide(&history, &p->expected->history, p->change, true);
-}
-
 /* Blocks. Needs no ballot. An applied change still takes another attempt, which waits for the voters' marks. */
 static err_t read_outcome(struct proposal *p)
 {
     const struct paxos_ballot none = {0};
-    enum paxos_decision outcome = PAXOS_UNKNOWN;
     struct fanout f;
     ASSERT(p->expected && p->sent);
     fanout_begin(&f, p->fs, RPC_READ, p->id, buffer_join(SLICE_OF(none), NO_BYTES));
     fanout_send(&f, fanout_all(&f));
     (void)fanout_wait_quorum(&f);
-    for (uint32_t i = 0; i < f.placement.count && outcome == PAXOS_UNKNOWN; i++)
-        if (fanout_with(&f, E_OK) >> i & 1)
-            outcome = outcome_in_reply(p, &f, i);
+    const enum paxos_decision outcome = outcome_in_replies(p, &f, false);
     fanout_end(&f);
     if (outcome != PAXOS_UNKNOWN)
         p->sent = 0;
@@ -432,7 +461,7 @@ static void give_way(const struct proposal *p, bool has_quorum)
 /* Blocks. To be outbid among a quorum is no reason to give up. */
 static bool await_next_attempt(struct proposal *batch, size_t count, struct retry *retry, struct queue_places *places)
 {
-    bool is_contended = true;
+    bool is_contended = true, is_next = false;
     for (struct proposal *p = batch; p < batch + count; p++) {
         const bool has_quorum = p->err != E_AGAIN || p->was_outbid;
         if (has_quorum || !p->was_rejected)
@@ -441,7 +470,7 @@ static bool await_next_attempt(struct proposal *batch, size_t count, struct retr
     }
     if (is_contended && count == 1 && !batch->sent && !queues_has_others(batch->fs, places)) {
         unclaim_all(batch->fs, batch, count); /* the server at the front may need the claim, or the promise */
-        (void)queues_await_front(batch->fs, places, batch->id);
+        is_next = queues_await_front(batch->fs, places, batch->id);
         claim_all(batch->fs, batch, count);
     } else if (retry->attempts > 1) {
         give_way(batch, is_contended);
@@ -450,7 +479,7 @@ static bool await_next_attempt(struct proposal *batch, size_t count, struct retr
     batch->fs->registers->round += (uint64_t)OVERTAKE_ROUNDS << 2 * smaller(retry->attempts, 6);
     if (is_contended)
         retry->deadline = host_now() + PATIENCE;
-    return retry_again(retry);
+    return is_next || retry_again(retry); /* a pause at the front would delay the others */
 }
 
 /* Blocks. Sets each proposal's `err`, and skips those that have one. */
@@ -458,7 +487,7 @@ static void propose(struct fs *fs, struct proposal *batch, size_t count, uint64_
 {
     struct retry retry = {.deadline = started + PATIENCE};
     struct proposal *end = batch + count, *p;
-    struct queue_places places = {0};
+    struct queue_places own_places = {0}, *places = batch->places ? batch->places : &own_places;
     for (p = batch; p < end; p++) /* before the claim, since the node may wait long for its lease */
         if (!p->err)
             p->err = check_lease(p, changes_foreign_value(p), retry.deadline);
@@ -472,7 +501,7 @@ static void propose(struct fs *fs, struct proposal *batch, size_t count, uint64_
     for (p = batch; p < end; p++)
         if (!p->err)
             p->err = begin_first_attempt(p);
-    while (finish_attempt(batch, count) && await_next_attempt(batch, count, &retry, &places))
+    while (finish_attempt(batch, count) && await_next_attempt(batch, count, &retry, places))
         for (p = batch; p < end; p++)
             if (p->err == E_AGAIN) {
                 p->err = check_lease(p, false, retry.deadline);
@@ -483,7 +512,7 @@ static void propose(struct fs *fs, struct proposal *batch, size_t count, uint64_
         if (p->err == E_AGAIN)
             p->err = E_IO;
     unclaim_all(fs, batch, count);
-    queues_leave(fs, &places);
+    queues_leave(fs, &own_places);
 }
 
 static void begin_change(struct fs *fs, const struct swap *swap, struct proposal *p)
@@ -495,6 +524,7 @@ static void begin_change(struct fs *fs, const struct swap *swap, struct proposal
     p->unused_id = !swap->expected;
     p->only = swap->only;
     p->conditions = swap->conditions;
+    p->places = swap->places;
     p->change = (struct paxos_change){fs->node, fs_token(fs)};
     if (p->conditions.joint_epoch)
         p->change.writer |= WRITER_OF_JOINT;

@@ -6,7 +6,7 @@
 #include "quorum/read_leases.h"
 
 /* Marks the writer of a joint change in a history. Its value is foreign to every node, also to the one that swapped. */
-#define WRITER_OF_JOINT (1u << 31)
+#define WRITER_OF_JOINT PAXOS_SECOND_ROLE
 
 #define RECORD_VERSION 1u
 
@@ -35,6 +35,7 @@ struct value {
     struct hash_link link;    /* in a struct value_table */
     struct value_lease lease;
     uint64_t id;
+    uint64_t promised_at; /* when this server got the promise */
     struct paxos_ballot ballot;
     struct paxos_history history;
     struct slice encoded;
@@ -58,6 +59,8 @@ struct conditions {
 #define HOUSEKEEPING ((struct conditions){0})
 #define UNSEEN       ((struct conditions){.is_unseen = true})
 
+struct queue_places;
+
 /* One change of a batch. */
 struct swap {
     const struct value *expected; /* NULL: the first write to the new id `id` */
@@ -65,9 +68,10 @@ struct swap {
     struct paxos_ballot only; /* not zero: that write is tried once, under this result of register_new_ballot */
     struct slice payload;
     struct conditions conditions;
-    err_t err;            /* as of register_swap */
-    bool is_undecided;    /* E_IO although a quorum has answered: the register no longer tells what happened */
-    struct value *result; /* NULL after an error */
+    struct queue_places *places; /* of its operation, which keeps a place that the swap takes; or NULL */
+    err_t err;                   /* as of register_swap */
+    bool is_undecided;           /* E_IO although a quorum has answered: the register no longer tells what happened */
+    struct value *result;        /* NULL after an error */
 };
 
 /* What a swap writes around its payload. */

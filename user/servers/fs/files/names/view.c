@@ -85,7 +85,7 @@ static err_t fetch(struct view *view, uint64_t id, struct value **value, bool *f
         return E_OK;
     value_drop(*value);
     *fresh = true;
-    return record_read(view->fs, id, value);
+    return record_read_queued(view->fs, id, view->places, value);
 }
 
 static void free_item(struct view_item *item)

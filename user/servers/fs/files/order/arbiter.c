@@ -210,15 +210,7 @@ static bool has_lost_lease(struct fs *fs, uint32_t node)
 {
     struct node_set nodes = {0};
     node_set_add(&nodes, node);
-    return lease_keep_holders(fs, &nodes) == E_OK && node_set_is_empty(&nodes);
-}
-
-/* Blocks. A slow writer would need a dozen round trips for that. */
-static void resolve_intent(struct fs *fs, uint64_t id)
-{
-    struct value *value;
-    if (record_read(fs, id, &value) == E_OK)
-        value_drop(value);
+    return fs_has_level(fs, LEVEL_WRITE_TERMS) && lease_keep_holders(fs, &nodes) == E_OK && node_set_is_empty(&nodes);
 }
 
 /* Blocks. E_OK: the server has committed. E_BUSY: this one cannot tell, since it is in trouble itself. */
@@ -228,7 +220,7 @@ static err_t await_commit(struct fs *fs, uint64_t id, struct call *recall, uint6
     for (struct retry retry = retry_for(2 * SILENCE);;) {
         enum verdict verdict = probes_await(fs, recall, id);
         const bool is_cut_off = verdict != SERVER_WORKS && (!recall->pending || rpc_is_silent(fs, node));
-        if (verdict != SERVER_WORKS && fs_has_level(fs, LEVEL_WRITE_TERMS) && has_lost_lease(fs, node))
+        if (verdict != SERVER_WORKS && has_lost_lease(fs, node))
             return recall->err;
         const uint64_t last_write_at = smaller(heard_at, fs_peer(fs, node)->suspected_since + PERMIT_TIME);
         if (recall->err && verdict == SERVER_LOST && host_now() >= last_write_at + SILENCE) {
@@ -238,8 +230,10 @@ static err_t await_commit(struct fs *fs, uint64_t id, struct call *recall, uint6
         }
         if (!recall->err || (is_cut_off && ask_around(fs, id, node, 0)))
             return E_OK;
-        if (verdict == SERVER_WORKS && rpc_is_slow(fs, node, id))
-            resolve_intent(fs, id);
+        if (is_cut_off && has_lost_lease(fs, node)) /* the detour has taken long */
+            return recall->err;
+        if (verdict == SERVER_WORKS && rpc_is_slow(fs, node, id)) /* it would need a dozen round trips for that */
+            (void)record_remove_intent(fs, id);
         if (verdict == SERVER_WORKS)
             retry = retry_for(2 * SILENCE);
         if (!retry_again(&retry))

@@ -249,6 +249,8 @@ void permits_end_batch(struct file *file)
 {
     if (!file->permits.calls)
         file->permits.batch = 0;
+    if (file->permits.recallers.first)
+        ids_set(&file->fs->queues->awaited, file->id, false);
     for (;;) {
         struct envelope *request = queue_pop(&file->permits.recallers);
         if (!request)
@@ -308,6 +310,7 @@ void permits_serve_recall(struct fs *fs, struct envelope *request)
     queue_push(&file->permits.recallers, request);
     if (has_task)
         return;
+    ids_set(&fs->queues->awaited, file->id, true);
     file->refs++;
     host_spawn(fs, recall_task, file);
 }
