@@ -20,3 +20,9 @@ op configure 9 "Prepare the NIC for an MTU and a VLAN id (0: none). Frames then 
   in  u32 vlan
   out u32 granted
   fail E_NO_MEMORY, E_IO
+
+op accept_all 10 "From now on, also receive the frames for other MAC addresses"
+  fail E_NOT_SUPPORTED, E_IO
+
+op speed 11 "The speed of the link in Mbit/s, while there is a carrier. 0: unknown"
+  out u32 mbps

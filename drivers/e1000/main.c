@@ -111,7 +111,9 @@ err_t driver_main(struct driver *driver)
                                          .reset = reset,
                                          .start = start,
                                          .acknowledge = acknowledge,
-                                         .link_up = gigabit_link_up};
+                                         .link_up = gigabit_link_up,
+                                         .speed_mbps = gigabit_speed_mbps,
+                                         .accept_all = gigabit_accept_all};
     express = strncmp(driver->name, "e1000e", strlen("e1000e")) == 0;
     in_chipset = is_in_chipset(&driver->info);
     family.allow_jumbo_frames = has_jumbo_frames(driver->info.device) ? gigabit_allow_jumbo_frames : NULL;

@@ -100,6 +100,8 @@ err_t driver_main(struct driver *driver)
                                                .start = start,
                                                .acknowledge = acknowledge,
                                                .link_up = gigabit_link_up,
+                                               .speed_mbps = gigabit_speed_mbps,
+                                               .accept_all = gigabit_accept_all,
                                                .allow_jumbo_frames = allow_jumbo_frames};
     return intel_nic_run(driver, &family);
 }

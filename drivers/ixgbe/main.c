@@ -54,6 +54,7 @@ enum {
 };
 enum {
     FCTRL_ALL_MULTICAST = 1 << 8,
+    FCTRL_ALL_UNICAST = 1 << 9,
     FCTRL_BROADCAST = 1 << 10,
     SRRCTL_DROP = 1 << 28,
     DCA_MUST_BE_CLEAR = 1 << 12,
@@ -95,6 +96,15 @@ static bool link_up(const struct registers *r)
     return reg_read(r, LINKS) & LINKS_UP;
 }
 
+/* An X550 at 2.5 or 5 Gbit/s sets a further bit, and its speed counts as unknown. */
+static uint32_t speed_mbps(const struct registers *r)
+{
+    enum { LINKS_OTHER_SPEED = 1 << 27, LINKS_SPEED_SHIFT = 28 };
+    static const uint32_t speeds[] = {0, 100, 1000, 10000};
+    const uint32_t links = reg_read(r, LINKS);
+    return links & LINKS_OTHER_SPEED ? 0 : speeds[links >> LINKS_SPEED_SHIFT & 3];
+}
+
 /* A link that is up may carry a BMC's traffic, so it is left alone. */
 static err_t reset(struct driver *driver, const struct registers *r)
 {
@@ -123,6 +133,22 @@ static void start_link(uint16_t id, const struct registers *r)
     reg_write(r, AUTOC, (has_sfp_cage(id) ? (mode & ~AUTOC_MODE) | AUTOC_10G_SERIAL : mode) | AUTOC_RESTART);
 }
 
+static void enable_receiver(const struct registers *r)
+{
+    reg_set(r, SECRXCTRL, SECRX_HALT); /* the receiver must not start in the middle of a frame */
+    reg_wait(r, SECRXSTAT, SECRX_READY, SECRX_READY, WAIT_MS);
+    reg_set(r, RXCTRL, ENABLE);
+    reg_clear(r, SECRXCTRL, SECRX_HALT);
+}
+
+/* The filters may change only while the receiver is off. */
+static void accept_all(const struct registers *r)
+{
+    reg_clear(r, RXCTRL, ENABLE);
+    reg_set(r, FCTRL, FCTRL_ALL_UNICAST);
+    enable_receiver(r);
+}
+
 static bool start_receiver(const struct registers *r)
 {
     reg_write(r, RDRXCTL, (reg_read(r, RDRXCTL) & ~RDRXCTL_MUST_BE_CLEAR) | RDRXCTL_MUST_BE_SET | RDRXCTL_STRIP_CRC);
@@ -131,10 +157,7 @@ static bool start_receiver(const struct registers *r)
     reg_clear(r, DCA_RXCTRL, DCA_MUST_BE_CLEAR);
     if (!intel_queue_enable(r, RX_QUEUE))
         return false;
-    reg_set(r, SECRXCTRL, SECRX_HALT); /* the receiver must not start in the middle of a frame */
-    reg_wait(r, SECRXSTAT, SECRX_READY, SECRX_READY, WAIT_MS);
-    reg_set(r, RXCTRL, ENABLE);
-    reg_clear(r, SECRXCTRL, SECRX_HALT);
+    enable_receiver(r);
     return true;
 }
 
@@ -187,6 +210,8 @@ err_t driver_main(struct driver *driver)
                                                .start = start,
                                                .acknowledge = acknowledge,
                                                .link_up = link_up,
+                                               .speed_mbps = speed_mbps,
+                                               .accept_all = accept_all,
                                                .allow_jumbo_frames = allow_jumbo_frames};
     return intel_nic_run(driver, &family);
 }

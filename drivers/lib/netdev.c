@@ -14,7 +14,8 @@ struct card {
     struct netdev_shared *shared;
     struct receiver rx;
     struct sender tx;
-    bool paused;  /* frames were left in the NIC */
+    bool paused; /* frames were left in the NIC */
+    bool accepts_all;
     uint32_t mtu; /* that the hardware is prepared for */
 };
 
@@ -192,10 +193,31 @@ static err_t handle_probe(struct request *r, const struct netdev_probe_in *in, s
     return E_OK;
 }
 
+static err_t handle_accept_all(struct request *r, const struct netdev_accept_all_in *in,
+                               struct netdev_accept_all_out *out)
+{
+    if (!card.hardware->accept_all)
+        return E_NOT_SUPPORTED;
+    const err_t err = card.accepts_all ? E_OK : card.hardware->accept_all(card.hardware->context);
+    card.accepts_all = err == E_OK;
+    return err;
+}
+
+static err_t handle_speed(struct request *r, const struct netdev_speed_in *in, struct netdev_speed_out *out)
+{
+    const struct netdev_hardware *hardware = card.hardware;
+    out->mbps = hardware->link_up && hardware->speed_mbps ? hardware->speed_mbps(hardware->context) : 0;
+    return E_OK;
+}
+
 err_t netdev_run(struct driver *driver, struct netdev_hardware *hardware)
 {
-    static const struct netdev_server handlers = {
-        .attach = handle_attach, .link = handle_link, .probe = handle_probe, .configure = handle_configure};
+    static const struct netdev_server handlers = {.attach = handle_attach,
+                                                  .link = handle_link,
+                                                  .probe = handle_probe,
+                                                  .configure = handle_configure,
+                                                  .accept_all = handle_accept_all,
+                                                  .speed = handle_speed};
     static const struct service service = NETDEV_SERVED_BY(&handlers);
     card.driver = driver;
     card.hardware = hardware;

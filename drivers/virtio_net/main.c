@@ -15,6 +15,7 @@
 #define F_STATUS       (1ull << 16)
 #define F_CONTROL      (1ull << 17)
 #define F_CONTROL_RX   (1ull << 18)
+#define F_SPEED        (1ull << 63)
 #define F_CONTROL_BOTH (F_CONTROL | F_CONTROL_RX)
 
 enum { RX = 0, TX = 1, CONTROL = 2, CONFIG_VECTOR = 2 };
@@ -22,7 +23,7 @@ enum { CLASS_RX = 0, RX_ALL = 0, RX_ALL_MULTICAST = 1 };
 enum { ENTRIES = 128, RX_ENTRIES = 256 };
 enum { TX_LAP_BYTES = NETDEV_QUEUED_BYTES_MAX, TX_ALIGN = 64 };
 enum { SUM_PARTIAL = 1, SUM_VERIFIED = 2, SEGMENT_IPV4 = 1, SEGMENT_IPV6 = 4, TCP_SUM_AT = 16 };
-enum { CONFIG_MAC = 0, CONFIG_STATUS = 6, CONFIG_MTU = 10, STATUS_LINK_UP = 1, MTU_LEAST = 576 };
+enum { CONFIG_MAC = 0, CONFIG_STATUS = 6, CONFIG_MTU = 10, CONFIG_SPEED = 12, STATUS_LINK_UP = 1, MTU_LEAST = 576 };
 
 struct header {
     uint8_t flags, segmentation;
@@ -262,6 +263,23 @@ static void receive_own_only(void)
     virtio_notify(&virtio, CONTROL);
 }
 
+static err_t accept_all(void *context)
+{
+    if ((virtio.features & F_CONTROL_BOTH) == F_CONTROL_BOTH) {
+        command(2, RX_ALL, true);
+        virtio_notify(&virtio, CONTROL);
+    }
+    return E_OK;
+}
+
+static uint32_t speed_mbps(void *context)
+{
+    uint32_t mbps = 0;
+    if (virtio.features & F_SPEED)
+        virtio_config(&virtio, CONFIG_SPEED, &mbps, sizeof mbps);
+    return mbps <= INT32_MAX ? mbps : 0;
+}
+
 static err_t start_control(struct driver *driver)
 {
     if ((virtio.features & F_CONTROL_BOTH) != F_CONTROL_BOTH)
@@ -320,7 +338,7 @@ static uint32_t buffers_of(uint32_t queue)
 static err_t negotiate(struct driver *driver)
 {
     const uint64_t wanted = F_MTU | F_MERGE | F_STATUS | F_CONTROL_BOTH | VIRTIO_F_ANY_LAYOUT | F_TX_SUM | F_RX_SUM |
-                            F_TSO_IPV4 | F_TSO_IPV6;
+                            F_TSO_IPV4 | F_TSO_IPV6 | F_SPEED;
     const err_t err = virtio_open(&virtio, driver, wanted | F_RX_LARGE, F_MAC);
     if (err == E_OK && (virtio.features & F_RX_LARGE) && !(virtio.features & F_MERGE))
         return virtio_open(&virtio, driver, wanted, F_MAC);
@@ -365,7 +383,8 @@ const char driver_name[] = "virtio_net";
 err_t driver_main(struct driver *driver)
 {
     static struct netdev_hardware hardware = {.mtu = NETDEV_MTU_DEFAULT,
-
+                                              .accept_all = accept_all,
+                                              .speed_mbps = speed_mbps,
                                               .send_room = send_room,
                                               .send = send,
                                               .send_tcp = send_tcp,

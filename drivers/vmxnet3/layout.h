@@ -28,6 +28,7 @@ enum {
     RX_UNICAST = 1,
     RX_BROADCAST = 4,
     RX_ALL_MULTICAST = 8,
+    RX_ALL = 16,
     EVENT_QUEUE_ERRORS = 3,
     EVENT_LINK = 4
 };

@@ -24,6 +24,7 @@ static struct driver *self;
 static struct registers doorbells, control;
 static uint32_t posted, received; /* running counts */
 static struct send_queue tx;
+static uint32_t rx_mode = RX_UNICAST | RX_BROADCAST | RX_ALL_MULTICAST;
 
 #define BUS(member) (dma_bus + offsetof(struct dma, member))
 
@@ -145,7 +146,7 @@ static void describe_rings(uint32_t mtu)
                                   .rx_queue_count = 1,
                                   .auto_mask = 1,
                                   .interrupt_count = 1,
-                                  .rx_mode = RX_UNICAST | RX_BROADCAST | RX_ALL_MULTICAST};
+                                  .rx_mode = rx_mode};
     memset(dma->shared.vlans, 0xff, sizeof dma->shared.vlans); /* the network server filters them */
     while (posted < RX_ENTRIES - 1)
         post_receive();
@@ -193,6 +194,19 @@ static err_t configure(void *context, uint32_t mtu, uint32_t vlan)
     return E_OK;
 }
 
+static err_t accept_all(void *context)
+{
+    rx_mode |= RX_ALL;
+    dma->shared.rx_mode = rx_mode;
+    reg_write(&control, COMMAND, COMMAND_RX_MODE);
+    return E_OK;
+}
+
+static uint32_t speed_mbps(void *context)
+{
+    return command(COMMAND_GET_LINK) >> 16;
+}
+
 const char driver_name[] = "vmxnet3";
 
 err_t driver_main(struct driver *driver)
@@ -200,6 +214,8 @@ err_t driver_main(struct driver *driver)
     static struct netdev_hardware hardware = {.mtu = NETDEV_MTU_DEFAULT,
                                               .mtu_max = NETDEV_MTU_MAX,
                                               .configure = configure,
+                                              .accept_all = accept_all,
+                                              .speed_mbps = speed_mbps,
                                               .send_room = send_room,
                                               .send = send,
                                               .send_end = send_end,

@@ -11,7 +11,10 @@ enum {
 };
 enum {
     STATUS_LINK = 2,
+    STATUS_100_MBPS = 1 << 6,
+    STATUS_1000_MBPS = 1 << 7,
     RCTL_ENABLE = 2,
+    RCTL_ALL_UNICAST = 1 << 3,
     RCTL_ALL_MULTICAST = 1 << 4,
     RCTL_LONG_FRAMES = 1 << 5,
     RCTL_BROADCAST = 1 << 15,
@@ -70,6 +73,19 @@ void gigabit_start(const struct registers *r)
 bool gigabit_link_up(const struct registers *r)
 {
     return reg_read(r, STATUS) & STATUS_LINK;
+}
+
+uint32_t gigabit_speed_mbps(const struct registers *r)
+{
+    const uint32_t status = reg_read(r, STATUS);
+    if (status & STATUS_1000_MBPS)
+        return 1000;
+    return status & STATUS_100_MBPS ? 100 : 10;
+}
+
+void gigabit_accept_all(const struct registers *r)
+{
+    reg_set(r, RCTL, RCTL_ALL_UNICAST);
 }
 
 void gigabit_allow_jumbo_frames(const struct registers *r)

@@ -210,10 +210,23 @@ static err_t configure(void *context, uint32_t mtu, uint32_t vlan)
     return err;
 }
 
+static err_t accept_all(void *context)
+{
+    nic.family->accept_all(&nic.regs);
+    return E_OK;
+}
+
+static uint32_t speed_mbps(void *context)
+{
+    return nic.family->speed_mbps(&nic.regs);
+}
+
 err_t intel_nic_run(struct driver *driver, const struct intel_family *family)
 {
     static struct netdev_hardware hardware = {.mtu = NETDEV_MTU_DEFAULT,
                                               .configure = configure,
+                                              .accept_all = accept_all,
+                                              .speed_mbps = speed_mbps,
                                               .send_room = send_room,
                                               .send = send,
                                               .send_end = send_end,

@@ -81,6 +81,18 @@ static err_t configure(void *context, uint32_t mtu, uint32_t vlan)
     return E_OK;
 }
 
+static err_t accept_all(void *context)
+{
+    loop_enter(0);
+    return linux_nic_accept_all() ? E_OK : E_IO;
+}
+
+static uint32_t speed_mbps(void *context)
+{
+    loop_enter(0);
+    return linux_nic_speed_mbps();
+}
+
 err_t serve_nic(void)
 {
     nic = (struct netdev_hardware){.mtu = NETDEV_MTU_DEFAULT,
@@ -89,7 +101,9 @@ err_t serve_nic(void)
                                    .send_end = send_end,
                                    .send_tcp = send_tcp,
                                    .interrupt = interrupt,
-                                   .configure = configure};
+                                   .configure = configure,
+                                   .accept_all = accept_all,
+                                   .speed_mbps = speed_mbps};
     if (!linux_nic_start(NETDEV_QUEUED_BYTES_MAX))
         loop_fail("Linux's driver found no working interface with a MAC address; `log` has its messages");
     check_heap();

@@ -164,8 +164,13 @@ bool model_take_interrupt(void)
 
 void model_set_link(bool up)
 {
-    REG(LINKS) = (uint32_t)up << 30;
+    REG(LINKS) = (uint32_t)up << 30 | 3 << 28;
     raise_cause(20, uses_msix ? REG(IVAR_MISC) >> 8 : 0x80);
+}
+
+bool model_accepts_all(void)
+{
+    return BIT(FCTRL, 9);
 }
 
 bool model_sfp_link_on(void)

@@ -9,6 +9,7 @@
 /* The NIC starts out as firmware or a killed driver leaves it: receiving, with a stale ring address. */
 void model_power_on(bool msix, bool reset_hangs);
 void model_set_link(bool up);
+bool model_accepts_all(void);
 bool model_sfp_link_on(void);
 
 /* True once for each interrupt that reaches vector 0. */

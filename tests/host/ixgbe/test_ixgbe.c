@@ -153,6 +153,8 @@ static void run_until_the_transmitter_hangs(uint16_t id, bool msix)
     deliver_interrupt();
     CHECK(nic->link_up);
     check_receiving();
+    CHECK(!model_accepts_all() && nic->accept_all(nic->context) == E_OK && model_accepts_all());
+    CHECK_EQUAL(nic->speed_mbps(nic->context), 10000);
     check_jumbo_frames();
     check_sending();
     fill_transmit_ring(0);

@@ -35,4 +35,8 @@ void gigabit_start(const struct registers *r);
 
 bool gigabit_link_up(const struct registers *r);
 
+uint32_t gigabit_speed_mbps(const struct registers *r);
+
+void gigabit_accept_all(const struct registers *r);
+
 void gigabit_allow_jumbo_frames(const struct registers *r);

@@ -24,6 +24,8 @@ struct intel_family {
     /* Clears the interrupt's causes. True if the link may have changed. */
     bool (*acknowledge)(const struct registers *r);
     bool (*link_up)(const struct registers *r);
+    uint32_t (*speed_mbps)(const struct registers *r);
+    void (*accept_all)(const struct registers *r); /* unicast frames */
     /* Raises the limit on frames to NETDEV_MTU_MAX or more. NULL: the NIC has no jumbo frames. */
     void (*allow_jumbo_frames)(const struct registers *r);
 };

@@ -50,6 +50,10 @@ struct netdev_hardware {
     /* Optional. Prepares for frames of that MTU, which is never below the lesser of 1500 and `mtu_max`, and lets that
      * VLAN id (0: none) pass. Tags stay in the frames. It may be called again with the same values. */
     err_t (*configure)(void *context, uint32_t mtu, uint32_t vlan);
+    /* Optional, and needed for a bond. Turns the filter on unicast addresses off. It succeeds at most once. */
+    err_t (*accept_all)(void *context);
+    /* Optional. The link's speed in Mbit/s, or 0. */
+    uint32_t (*speed_mbps)(void *context);
     /* Optional. Sends a frame, which netdev_copy reads, with offloads. Its TCP checksum field has the pseudo-header's
      * sum. E_FULL: like NULL from send_room. E_NOT_SUPPORTED: the library takes that offload over. */
     err_t (*send_tcp)(void *context, const struct netdev_tcp *tcp, const struct netdev_source *source);

@@ -281,3 +281,32 @@ bool linux_nic_configure(u32 mtu, u32 vlan)
 {
     return shoal_call(configure, &(struct settings){mtu, vlan});
 }
+
+static long accept_all(void *unused)
+{
+    rtnl_lock();
+    const int error = dev_set_promiscuity(nic, 1);
+    rtnl_unlock();
+    return !error;
+}
+
+bool linux_nic_accept_all(void)
+{
+    return shoal_call(accept_all, NULL);
+}
+
+static long read_speed(void *unused)
+{
+    struct ethtool_link_ksettings link = {};
+    if (!nic->ethtool_ops->get_link_ksettings)
+        return 0;
+    rtnl_lock();
+    const int error = nic->ethtool_ops->get_link_ksettings(nic, &link);
+    rtnl_unlock();
+    return error || link.base.speed == SPEED_UNKNOWN ? 0 : link.base.speed;
+}
+
+u32 linux_nic_speed_mbps(void)
+{
+    return shoal_call(read_speed, NULL);
+}

@@ -85,6 +85,8 @@ bool linux_nic_start(uint32_t queued_bytes_max);
 /* The offloads may change with the MTU. */
 void linux_nic_describe(struct linux_nic_info *info_out);
 bool linux_nic_configure(uint32_t mtu, uint32_t vlan);
+bool linux_nic_accept_all(void);
+uint32_t linux_nic_speed_mbps(void); /* 0: unknown */
 bool linux_nic_has_news(void);
 /* Returns whether there is a link. The caller then receives frames, and sends those that had to wait. */
 bool linux_nic_take_news(void);
