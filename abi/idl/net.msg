@@ -64,6 +64,11 @@ op traffic 40 "What has passed between this server and the NIC since the server 
   out u64 received_bytes
   out u64 sent_bytes
 
+op bond 41 "The value of the setting `bond`, and a struct bond_link of abi/bond_link.h for each link"
+  out string mode[15]
+  out bytes links[1152]
+  fail E_NOT_FOUND
+
 op cluster_address 50 "The configured address of the cluster, whichever node holds it"
   out u32 ipv4
   fail E_NOT_FOUND

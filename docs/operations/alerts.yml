@@ -22,6 +22,11 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations: {summary: "A disk of {{ $labels.instance }} warns about its health; run `disk list` there"}
+      - alert: ShoalBondDegraded
+        expr: shoal_bond_links_up < 2
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "The bond of {{ $labels.instance }} has no spare link; run `ifconfig` there"}
       - alert: ShoalFrequentElections
         expr: max by (job) (delta(shoal_raft_term[10m])) > 3
         for: 1m

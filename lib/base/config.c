@@ -462,7 +462,7 @@ static bool store(struct config *c, const struct key *k, struct piece value, str
         return false;
     if ((k->kind == CONFIG_HOSTS || k->kind == CONFIG_HOST_PORT) && !check_numeric_hosts(value, e))
         return false;
-    if (k->kind == CONFIG_MACHINES && !check_no_repeats((struct piece){copy, value.n}, e))
+    if (equal((struct piece){"voters", 6}, k->name) && !check_no_repeats((struct piece){copy, value.n}, e))
         return false;
     const size_t place = (size_t)(k - keys);
     if (c->values[place] && !c->replaced[place] && !keeps(k, copy, c->values[place]))

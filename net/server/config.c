@@ -26,3 +26,18 @@ uint32_t setting_addresses(const char *key, ip4_addr_t *addresses_out, uint32_t 
     }
     return count;
 }
+
+uint64_t setting_next_mac(const char **list)
+{
+    uint64_t mac = 0;
+    uint32_t digits = 0;
+    const char *at = *list;
+    for (; *at && *at != ','; at++) {
+        if (*at == ':' || *at == '-' || *at == ' ' || *at == '\t')
+            continue;
+        mac = mac << 4 | (uint64_t)(*at <= '9' ? *at - '0' : (*at | 0x20) - 'a' + 10);
+        digits++;
+    }
+    *list = *at ? at + 1 : at;
+    return digits == 2 * ETH_HWADDR_LEN ? __builtin_bswap64(mac) >> 16 : 0;
+}

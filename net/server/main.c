@@ -2,6 +2,7 @@
 #include "server.h"
 
 #include "../peer/peer.h"
+#include "bond/bond.h"
 #include "interface/floating.h"
 #include "tcp/flow.h"
 
@@ -23,7 +24,7 @@
 
 enum { CHECK_CARD_MS = 1000, NO_CARD_MS = 10000 };
 
-struct node_net net;
+struct node_net net = {.link_count = 1};
 static uint64_t armed_ns = UINT64_MAX; /* when the Notification's timer will fire */
 
 /* ---- the net service ---- */
@@ -121,6 +122,7 @@ static const struct net_server net_handlers = {.socket = handle_socket,
                                                .ipv6_addresses = handle_ipv6_addresses,
                                                .resolve_ipv6 = handle_resolve_ipv6,
                                                .traffic = handle_traffic,
+                                               .bond = bond_handle_list,
                                                .search = search_handle,
                                                .time = ntp_handle_time,
                                                .cluster_address = floating_handle_address,
@@ -215,6 +217,7 @@ _Noreturn void os_main(const struct startup *startup)
     heap_start();
     lwip_init();
     net.vlan = setting_number("vlan");
+    bond_start();
     floating_start();
     views_start();
     resolve_start();

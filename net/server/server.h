@@ -19,7 +19,9 @@ struct node_net {
     struct netif netif;
     bool card;     /* a driver is attached */
     bool offloads; /* it computes TCP checksums and cuts large frames */
-    uint32_t vlan; /* 0: frames have no tag */
+    bool is_bond;
+    uint32_t link_count; /* of the card; 1 without a bond */
+    uint32_t vlan;       /* 0: frames have no tag */
     uint64_t received_frames, sent_frames, received_bytes, sent_bytes;
 };
 
@@ -35,20 +37,25 @@ static inline bool is_vital_port(uint32_t port)
 /* ---- card.c: the driver's client ---- */
 /* The eighths of the ring to the driver that may be in use when a frame is added. The rest is for vital frames. */
 enum traffic { TRAFFIC_BULK = 4, TRAFFIC_USUAL = 7 };
-bool card_has_space(enum traffic traffic); /* if not, the server is woken when that changes */
+uint32_t card_link_of(const struct tcp_pcb *pcb);
+/* If not, the server is woken when that changes. */
+bool card_has_space(uint32_t link, enum traffic traffic);
 void card_input(void);  /* works off a batch of frames, and wakes the server again if there are more */
 void card_check(void);  /* attaches to the driver, or to its successor; called from time to time */
 void card_flush(void);  /* wakes the driver if it sleeps on what was sent */
 void card_link(void);   /* the carrier changed */
 bool card_absent(void); /* the machine has none that a driver knows */
 const char *card_state(void);
-uint64_t card_lost(void); /* frames dropped on either side of the rings */
+uint64_t card_lost(void);                       /* frames dropped on either side of the rings */
+void card_bring_up(uint64_t mac, uint32_t mtu); /* a driver was attached, which has that MTU by default */
 /* Prepares the NIC for that MTU and for net.vlan. Blocks. */
 err_t card_configure(uint32_t mtu, uint32_t *granted_out);
 
 /* ---- config.c, mtu.c, multicast.c ---- */
 uint32_t setting_number(const char *key);                                                  /* 0: not given */
 uint32_t setting_addresses(const char *key, ip4_addr_t *addresses_out, uint32_t capacity); /* returns their number */
+/* Takes the first entry off a list, and returns it with its first byte lowest. 0: it is no MAC address. */
+uint64_t setting_next_mac(const char **list);
 void mtu_start(uint32_t nic_default); /* a driver was attached; blocks */
 void mtu_from_dhcp(uint32_t mtu);     /* 0: none */
 void multicast_schedule(void);        /* after lwIP has run */

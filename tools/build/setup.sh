@@ -50,6 +50,7 @@ stop_services() {
     for package in "$@"; do
         case $package in
         nfs-ganesha) as_root systemctl disable --now nfs-ganesha.service ;;
+        openvswitch-switch) as_root systemctl disable --now openvswitch-switch.service ;;
         rpcbind) as_root systemctl disable --now rpcbind.socket rpcbind.service ;;
         esac
     done

@@ -1,6 +1,8 @@
 /* ifconfig: this node's network card and address. */
+#include <abi/bond_link.h>
 #include <abi/cluster_address.h>
 #include <arpa/inet.h>
+#include <base/mac_text.h>
 #include <cli/net.h>
 #include <idl/cluster.h>
 #include <idl/net.h>
@@ -39,6 +41,31 @@ static void print_interface(handle_t net)
         print_address("dns    ", ntohl(dns[i]));
 }
 
+static void print_link(const struct bond_link *link)
+{
+    printf("link    %s %s: %s\n", link->nic[0] ? link->nic : "-", mac_text(link->mac).text, link->state);
+    if (link->partner)
+        printf("        partner %s port %u key %u\n", mac_text(link->partner).text, link->partner_port,
+               link->partner_key);
+    printf("        ");
+    if (link->speed_mbps)
+        printf("%u Mbit/s; ", (unsigned)link->speed_mbps);
+    printf("%llu bytes received, %llu sent; losses: %u\n", (unsigned long long)link->received_bytes,
+           (unsigned long long)link->sent_bytes, (unsigned)link->losses);
+}
+
+static void print_bond(handle_t net)
+{
+    struct bond_link links[BOND_LINKS_MAX];
+    char mode[NET_BOND_MODE_MAX + 1];
+    uint32_t bytes;
+    if (net_bond(net, DEADLINE_NEVER, mode, links, sizeof links, &bytes) != E_OK)
+        return;
+    printf("bond    %s\n", mode);
+    for (size_t i = 0; i < bytes / sizeof *links; i++)
+        print_link(&links[i]);
+}
+
 static void print_cluster_address(handle_t net)
 {
     char text[INET_ADDRSTRLEN], election[sizeof CLUSTER_ADDRESS_PREFIX + sizeof text],
@@ -64,8 +91,8 @@ int main(int argc, char **argv)
     uint64_t mac;
     char text[401];
     if (argc != 1) {
-        fprintf(stderr,
-                "usage: ifconfig     shows the address; it is set in shoal.conf (address, gateway, dns, mtu, vlan)\n");
+        fprintf(stderr, "usage: ifconfig     shows the address; it is set in shoal.conf (address, gateway, dns, mtu, "
+                        "vlan, bond)\n");
         return 2;
     }
     handle_t net = net_service("ifconfig");
@@ -80,11 +107,10 @@ int main(int argc, char **argv)
     print_address("netmask", netmask);
     print_address("gateway", gateway);
     print_ipv6_addresses(net);
-    printf("mac     %02x:%02x:%02x:%02x:%02x:%02x\n", (unsigned)(mac & 255), (unsigned)(mac >> 8 & 255),
-           (unsigned)(mac >> 16 & 255), (unsigned)(mac >> 24 & 255), (unsigned)(mac >> 32 & 255),
-           (unsigned)(mac >> 40 & 255));
+    printf("mac     %s\n", mac_text(mac).text);
     printf("state   %s\n", text);
     print_interface(net);
+    print_bond(net);
     print_cluster_address(net);
     return 0;
 }

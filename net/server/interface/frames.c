@@ -163,7 +163,7 @@ bool frame_take(struct ring_end *rx, uint32_t bytes)
     struct pbuf *p = is_ours ? borrow_frame(rx, &head, rest, bytes) : NULL;
     if (is_ours && !p)
         p = copy_frame(rx, &head, rest, bytes);
-    residents_pass(bytes);
+    residents_pass(rx, bytes);
     if (!p)
         return !is_ours;
     net.received_frames++;

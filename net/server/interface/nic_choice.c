@@ -2,6 +2,8 @@
  * only a moment, except while the node starts. One that runs gets the full time again once a minute. */
 #include "nic_choice.h"
 
+#include "../server.h"
+
 #include <idl/netdev.h>
 #include <idl/supervisor.h>
 #include <os/log.h>
@@ -14,32 +16,28 @@ enum { ANSWER_MS = 200, MOMENT_MS = 2, SILENT_MS = 60000, REMEMBERED = 64 };
 enum { SETTLE_MS = 8000 /* link negotiation takes seconds */ };
 enum { RANK_ANSWERS = 1, RANK_IN_USE = 2, RANK_PREFERRED = 4, RANK_LINK = 8 };
 
-struct nic {
-    char driver[32];
-    uint64_t mac;
-    uint32_t rank; /* 0: its driver does not answer */
-};
-
-static struct nic in_use;
+static struct surveyed_nic in_use;
+static bool has_started;
 static uint32_t nic_count;
 static uint64_t settled_ns;
 static uint64_t silent_until_ns[REMEMBERED]; /* by index; 0: it answered */
 
-/* First byte lowest; 0 if none is configured. The kernel has checked the syntax. */
-static uint64_t preferred_mac(void)
+uint64_t nic_preferred_mac(void)
 {
-    uint64_t mac = 0;
-    for (const char *at = os_setting("nic"); at && *at; at++)
-        if (*at != ':' && *at != '-')
-            mac = mac << 4 | (uint64_t)(*at <= '9' ? *at - '0' : (*at | 0x20) - 'a' + 10);
-    return __builtin_bswap64(mac) >> 16;
+    const char *setting = os_setting("nic");
+    return setting ? setting_next_mac(&setting) : 0;
+}
+
+void nic_end_start(void)
+{
+    has_started = true;
 }
 
 static bool is_starting(void)
 {
     if (settled_ns == 0)
         settled_ns = os_deadline_ms(SETTLE_MS);
-    return !in_use.rank && os_clock(CLOCK_ID_MONOTONIC_NS) < settled_ns;
+    return !has_started && os_clock(CLOCK_ID_MONOTONIC_NS) < settled_ns;
 }
 
 static uint64_t deadline_for(bool was_silent)
@@ -54,7 +52,7 @@ static bool waits_for_firmware(const char *driver)
            left_ms > 0;
 }
 
-static err_t probe(struct nic *nic, uint64_t *silent_until)
+static err_t probe(struct surveyed_nic *nic, uint64_t *silent_until)
 {
     handle_t driver;
     uint32_t up;
@@ -77,40 +75,58 @@ static err_t probe(struct nic *nic, uint64_t *silent_until)
         *silent_until = os_deadline_ms(SILENT_MS);
     os_handle_close(driver);
     if (err == E_OK)
-        nic->rank = RANK_ANSWERS | (up ? RANK_LINK : 0) | (nic->mac == preferred_mac() ? RANK_PREFERRED : 0) |
+        nic->rank = RANK_ANSWERS | (up ? RANK_LINK : 0) | (nic->mac == nic_preferred_mac() ? RANK_PREFERRED : 0) |
                     (nic->mac == in_use.mac ? RANK_IN_USE : 0);
     return err;
 }
 
-static struct nic find_best(void)
+bool nic_survey(void (*visit)(const struct surveyed_nic *nic, void *context), void *context)
 {
-    struct nic best = {0};
+    bool all_answer = true;
     nic_count = 0;
     for (uint32_t n = 0;; n++) {
-        struct nic nic = {0};
+        struct surveyed_nic nic = {0};
         if (supervisor_driver(os_startup_handle(STARTUP_SUPERVISOR), DEADLINE_NEVER, "netdev", n, nic.driver) != E_OK)
-            return best;
-        if (probe(&nic, &silent_until_ns[n % REMEMBERED]) != E_NOT_FOUND)
-            nic_count++;
-        if (nic.rank > best.rank)
-            best = nic;
+            return !all_answer && is_starting();
+        const err_t err = probe(&nic, &silent_until_ns[n % REMEMBERED]);
+        if (err == E_NOT_FOUND)
+            continue;
+        nic_count++;
+        if (err == E_OK)
+            visit(&nic, context);
+        else
+            all_answer = false;
     }
+}
+
+static void keep_best(const struct surveyed_nic *nic, void *context)
+{
+    struct surveyed_nic *best = context;
+    if (nic->rank > best->rank)
+        *best = *nic;
+}
+
+static struct surveyed_nic find_best(void)
+{
+    struct surveyed_nic best = {0};
+    (void)nic_survey(keep_best, &best);
+    return best;
 }
 
 static bool is_ideal(uint32_t rank)
 {
-    return (rank & RANK_LINK) && ((rank & RANK_PREFERRED) || preferred_mac() == 0);
+    return (rank & RANK_LINK) && ((rank & RANK_PREFERRED) || nic_preferred_mac() == 0);
 }
 
 /* The node is known to the cluster by the first MAC that it uses, so the first choice waits for the links. */
-static bool is_too_early(const struct nic *best)
+static bool is_too_early(const struct surveyed_nic *best)
 {
     return is_starting() && nic_count > 1 && !is_ideal(best->rank);
 }
 
 err_t nic_choose(handle_t *driver_out)
 {
-    struct nic best = find_best();
+    struct surveyed_nic best = find_best();
     if (nic_count == 0)
         return E_NOT_FOUND;
     if (!best.rank || is_too_early(&best))
@@ -118,6 +134,7 @@ err_t nic_choose(handle_t *driver_out)
     if (nic_count > 1 && best.mac != in_use.mac)
         os_log("net: using %s", best.driver);
     in_use = best;
+    nic_end_start();
     return os_lookup(best.driver, os_deadline_ms(ANSWER_MS), driver_out);
 }
 
@@ -125,6 +142,6 @@ bool nic_should_change(bool link_up)
 {
     if (nic_count < 2 || (link_up && is_ideal(in_use.rank | RANK_LINK)))
         return false;
-    struct nic best = find_best();
+    struct surveyed_nic best = find_best();
     return best.mac != in_use.mac && (link_up ? is_ideal(best.rank) : best.rank & RANK_LINK);
 }

@@ -61,12 +61,13 @@ void residents_end(void)
 {
     while (oldest)
         move_oldest();
+    kept_bytes = 0;
 }
 
 struct pbuf *resident_take(uint32_t offset, uint16_t bytes)
 {
-    uint8_t *data = ring_locate(ring, offset, bytes);
-    struct resident *resident = data && kept_bytes ? heap_allocate(sizeof *resident + bytes) : NULL;
+    uint8_t *data = kept_bytes ? ring_locate(ring, offset, bytes) : NULL;
+    struct resident *resident = data ? heap_allocate(sizeof *resident + bytes) : NULL;
     if (!resident)
         return NULL;
     *resident =
@@ -78,11 +79,11 @@ struct pbuf *resident_take(uint32_t offset, uint16_t bytes)
     return p;
 }
 
-void residents_pass(uint32_t record_bytes)
+void residents_pass(struct ring_end *rx, uint32_t record_bytes)
 {
-    while (oldest && ring->position + ring_record_span(record_bytes) - oldest->position > kept_bytes)
+    while (oldest && rx->position + ring_record_span(record_bytes) - oldest->position > kept_bytes)
         move_oldest();
-    ring_pass(ring, record_bytes, kept_bytes);
+    ring_pass(rx, record_bytes, kept_bytes);
 }
 
 void resident_follow(struct pbuf *p, uint8_t **copy)

@@ -2,12 +2,14 @@
  *   - A flow is made before the SYN is sent, and freed with its pcb. lwIP sends the handshake and in TIME-WAIT.
  *   - In between, tcp_output only marks the flow as due. flows_send runs after each batch of input, so one
  *     acknowledgement covers the batch.
- *   - Flows that find the NIC busy take turns, a frame each. Their acknowledgements do not wait.
+ *   - Flows that find their link busy take turns, a frame each. Their acknowledgements do not wait.
  *
  * Bulk data enters the driver's ring only while that is less than half full, so other frames always find space. */
+#include "../server.h"
 #include "bindings.h"
 #include "state.h"
 
+#include <abi/bond_link.h>
 #include <base/assert.h>
 #include <port/hooks.h>
 
@@ -15,10 +17,11 @@ enum { ACK_DELAY_US = 40000, TIME_WAIT_MAX = 256 };
 enum { SYN_FIRST_TICKS = 1000 / TCP_SLOW_INTERVAL, SYN_DOUBLINGS = 2 };
 
 struct flow_list {
-    struct flow *first, **end;
+    struct flow *first, **end; /* `end` counts only with `first` */
 };
 
-static struct flow_list due = {.end = &due.first}, waiting = {.end = &waiting.first};
+static struct flow_list due, waiting[BOND_LINKS_MAX];
+static bool some_may_wait;
 static struct flow *arrived; /* `arrival` is for this flow */
 static struct arrival arrival;
 static bool time_wait_has_grown;
@@ -37,8 +40,8 @@ static void join(struct flow *f, struct flow_list *list)
     ASSERT(!f->list);
     f->list = list;
     f->next = NULL;
-    f->link = list->end;
-    *list->end = f;
+    f->link = list->first ? list->end : &list->first;
+    *f->link = f;
     list->end = &f->next;
 }
 
@@ -57,36 +60,64 @@ static void conclude(struct flow *f, uint64_t now_us)
 
 static void schedule(struct flow *f)
 {
-    if (f->list == &waiting)
-        conclude(f, timer_now_us());
-    else if (!f->list)
+    if (!f->list)
         join(f, &due);
+    else if (f->list != &due)
+        conclude(f, timer_now_us());
+}
+
+static void wait_for(struct flow *f, uint32_t link)
+{
+    join(f, &waiting[link]);
+    some_may_wait = true;
+}
+
+/* A flow may have got another link while it waited. */
+static bool take_turns(uint32_t link, uint64_t now_us)
+{
+    bool any = false;
+    while (waiting[link].first) {
+        struct flow *f = waiting[link].first;
+        if (card_link_of(f->pcb) != link) {
+            leave(f);
+            join(f, &due);
+            continue;
+        }
+        const enum sending result = sender_next(f, link, false, now_us);
+        if (result == NIC_IS_BUSY) {
+            some_may_wait = true;
+            break;
+        }
+        leave(f);
+        if (result == SENT_FRAME)
+            join(f, &waiting[link]);
+        conclude(f, now_us);
+        any = true;
+    }
+    return any;
 }
 
 static __attribute__((noinline)) bool send_listed(void)
 {
     const uint64_t now_us = timer_now_us();
-    bool any = due.first != NULL;
-    enum sending result;
-    while (waiting.first) {
-        result = sender_next(waiting.first, false, now_us);
-        if (result == NIC_IS_BUSY)
-            break;
-        struct flow *f = waiting.first;
-        leave(f);
-        if (result == SENT_FRAME)
-            join(f, &waiting);
-        conclude(f, now_us);
-        any = true;
+    bool any = false;
+    if (some_may_wait) {
+        some_may_wait = false;
+        for (uint32_t link = 0; link < net.link_count; link++)
+            any |= take_turns(link, now_us);
     }
     while (due.first) {
         struct flow *f = due.first;
+        const uint32_t link = card_link_of(f->pcb);
         leave(f);
-        result = sender_next(f, waiting.first != NULL, now_us);
-        if (result != SENT_NOTHING)
-            join(f, result == SENT_FRAME ? &due : &waiting);
+        const enum sending result = sender_next(f, link, flows_wait_for_link(link), now_us);
+        if (result == SENT_FRAME)
+            join(f, &due);
+        else if (result == NIC_IS_BUSY)
+            wait_for(f, link);
         if (result != SENT_FRAME)
             conclude(f, now_us);
+        any = true;
     }
     return any;
 }
@@ -106,12 +137,12 @@ bool flows_send(void)
 {
     if (time_wait_has_grown)
         trim_time_wait();
-    return (due.first || waiting.first) && send_listed();
+    return (due.first || some_may_wait) && send_listed();
 }
 
-bool flows_wait_for_nic(void)
+bool flows_wait_for_link(uint32_t link)
 {
-    return waiting.first != NULL;
+    return waiting[link].first != NULL;
 }
 
 static void expired(struct timer *t)

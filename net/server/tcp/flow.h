@@ -19,7 +19,7 @@ void flow_change_payer(struct tcp_pcb *pcb, struct share *payer); /* before anyt
 lwip_err_t flow_close(struct tcp_pcb *pcb);
 /* Sends what is due on all connections, as far as the NIC has space. False if nothing was. */
 bool flows_send(void);
-bool flows_wait_for_nic(void);
+bool flows_wait_for_link(uint32_t link);
 
 /* Queues `bytes` that `fill` copies. Their acknowledgement is reported to the pcb's `sent` callback. */
 typedef err_t flow_fill(const void *context, void *to, uint32_t bytes);

@@ -95,7 +95,8 @@ static bool waits_for_more(const struct flow *f, uint32_t bytes, uint32_t mss)
     return bytes < mss && !(f->pcb->flags & (TF_NODELAY | TF_FIN)) && TCP_SEQ_GT(f->small_end, f->pcb->lastack);
 }
 
-static __attribute__((noinline)) enum sending send_frame(struct flow *f, bool others_wait, uint64_t now_us)
+static __attribute__((noinline)) enum sending send_frame(struct flow *f, uint32_t link, bool others_wait,
+                                                         uint64_t now_us)
 {
     const struct tcp_pcb *pcb = f->pcb;
     struct run *lost = f->board.bytes[LOST] ? f->board.first : NULL;
@@ -110,16 +111,16 @@ static __attribute__((noinline)) enum sending send_frame(struct flow *f, bool ot
     if (!bytes || (!lost && waits_for_more(f, bytes, path.mss)))
         return SENT_NOTHING;
     const bool is_bulk = flow_queued(pcb) > path.mss;
-    if (path.uses_nic && ((is_bulk && others_wait) || !card_has_space(is_bulk ? TRAFFIC_BULK : TRAFFIC_USUAL)))
+    if (path.uses_nic && ((is_bulk && others_wait) || !card_has_space(link, is_bulk ? TRAFFIC_BULK : TRAFFIC_USUAL)))
         return NIC_IS_BUSY;
     const bool sent = lost ? send_again(f, lost, bytes, &path, now_us) : send_new(f, bytes, &path, now_us);
     return sent ? SENT_FRAME : SENT_NOTHING;
 }
 
-enum sending sender_next(struct flow *f, bool others_wait, uint64_t now_us)
+enum sending sender_next(struct flow *f, uint32_t link, bool others_wait, uint64_t now_us)
 {
     const bool has_data = f->board.bytes[LOST] || f->pcb->snd_nxt != f->pcb->snd_lbb;
-    return has_data ? send_frame(f, others_wait, now_us) : SENT_NOTHING;
+    return has_data ? send_frame(f, link, others_wait, now_us) : SENT_NOTHING;
 }
 
 bool sender_probe(struct flow *f, uint64_t now_us)

@@ -137,8 +137,8 @@ uint32_t window_limit(bool is_tight);
 enum sending { SENT_NOTHING, SENT_FRAME, NIC_IS_BUSY };
 
 bool sender_uses_nic(const struct tcp_pcb *pcb);
-/* Sends one frame. While `others_wait` for the NIC, only a connection without bulk data passes them. */
-enum sending sender_next(struct flow *f, bool others_wait, uint64_t now_us);
+/* Sends one frame. While `others_wait` for its link, only a connection without bulk data passes them. */
+enum sending sender_next(struct flow *f, uint32_t link, bool others_wait, uint64_t now_us);
 bool sender_probe(struct flow *f, uint64_t now_us); /* one segment beyond the congestion window; true: a repeated one */
 
 /* ---- arrival.c ---- */

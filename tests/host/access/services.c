@@ -2,6 +2,7 @@
 #include "lease.h"
 #include "world.h"
 
+#include <abi/bond_link.h>
 #include <control/backup.h>
 #include <control/cluster.h>
 #include <control/disk_health.h>
@@ -17,7 +18,9 @@
 #include <control/quotas.h>
 #include <control/storage.h>
 #include <idl/lease.h>
+#include <idl/net.h>
 #include <images/store.h>
+#include <os/service.h>
 #include <shoal/locks.h>
 #include <shoal/nodes.h>
 #include <shoal/waits.h>
@@ -124,6 +127,14 @@ err_t control_backup_write(struct control *c, const struct control_backup *backu
 err_t control_level_read(handle_t cluster, uint32_t *level) { *level = world->level; return called(NULL, "versions"); }
 err_t control_versions_read(handle_t cluster, struct control_versions *v) { v->level = world->level; return called(NULL, "versions"); }
 err_t control_upgrade_finalize(struct control *c, struct control_versions *v) { return called(c, "finalize"); }
+err_t os_lookup(const char *name, uint64_t deadline, handle_t *endpoint_out) { return os_create(HANDLE_NONE, OBJECT_ENDPOINT, 0, 0, 0, endpoint_out); }
+err_t net_bond(handle_t service, uint64_t deadline, char *mode_out, void *links_out, uint32_t links_room, uint32_t *links_length_out)
+{
+    const struct bond_link links[] = {{.nic = "igb0", .mac = 0xa2, .partner = 0xb2, .partner_port = 7, .is_up = true}, {.mac = 0xc2}};
+    *links_length_out = sizeof links;
+    memcpy(links_out, links, sizeof links);
+    return E_OK;
+}
 err_t control_clock_read(handle_t cluster, uint32_t node, uint32_t samples, struct control_clock *clock) { return E_OK; }
 void control_event_report(handle_t cluster, const char *actor, uint32_t node, const char *text) { snprintf(world->event, sizeof world->event, "%s %s", actor, text); }
 void control_event_report_command(uint32_t node, int argc, char *const *argv) {}

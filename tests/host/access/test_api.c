@@ -188,6 +188,15 @@ static void test_metrics_escape_their_labels(void)
     CHECK(strstr(response.body, "\nshoal_collector_success{collector=\"fs\"} 1\n"));
 }
 
+static void test_metrics_show_a_bond(void)
+{
+    CHECK_EQUAL(request(user, "GET /metrics?local=1", ""), 200);
+    CHECK(strstr(response.body, "\nshoal_bond_links_up 1\n"));
+    CHECK(strstr(response.body, "\nshoal_bond_link_up{nic=\"\",mac=\"c2:00:00:00:00:00\"} 0\n"));
+    CHECK(strstr(response.body, "\nshoal_bond_link_partner_info{nic=\"igb0\",mac=\"a2:00:00:00:00:00\","
+                                "partner=\"b2:00:00:00:00:00\",port=\"7\"} 1\n# HELP"));
+}
+
 static void test_a_commands_words_stay_words(void)
 {
     char output[100] = "";
@@ -257,6 +266,7 @@ int main(void)
     RUN(test_json_as_scripts_write_it);
     RUN(test_numbers_as_scripts_write_them);
     RUN(test_metrics_escape_their_labels);
+    RUN(test_metrics_show_a_bond);
     RUN(test_a_commands_words_stay_words);
     RUN(test_an_incomplete_response_says_so);
     RUN(test_an_upload_replaces_a_file_whole_or_not_at_all);

@@ -154,9 +154,9 @@ static void event(struct input *in)
     else if (what == ICMP_ERROR)
         nic_answer_icmp(value & 15, value >> 4);
     else if (what == LINK)
-        nic_set_link(value & 1);
+        nic_set_link(0, value & 1);
     else if (what == DRIVER_ENDS)
-        nic.has_ended = true;
+        nic.cards[0].has_ended = true;
     else if (what == LOSS)
         path.loses_every = value % 8;
     else if (what == PING)
@@ -189,7 +189,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
         replace(&sockets[i], HANDLE_NONE);
     machine_cancel_calls();
     path.loses_every = 0;
-    nic_set_link(true);
+    nic_set_link(0, true);
     machine_run(1100);
     MUST(net_status(server, IN_BACKGROUND, NULL, NULL, NULL, NULL, status) == E_OK && strstr(status, "; 0 sockets;"));
     MUST(handles_open() == handles);

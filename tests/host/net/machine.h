@@ -60,7 +60,7 @@ enum { ETHERNET_BYTES = 14, IPV4_BYTES = 20, IPV6_BYTES = 40, UDP_BYTES = 8 };
 enum { IPV4_TOTAL_BYTES = 2, IPV4_FRAGMENT = 6, IPV4_PROTOCOL = 9, IPV4_CHECKSUM = 10, IPV4_FROM = 12, IPV4_TO = 16 };
 enum { TCP_TO_PORT = 2, TCP_SEQUENCE = 4, TCP_ACKNOWLEDGED = 8, TCP_LENGTH = 12, TCP_FLAGS = 13, TCP_BYTES = 20 };
 enum { FLAG_FIN = 1, FLAG_SYN = 2, FLAG_PUSH = 8, FLAG_ACK = 16 };
-enum { TYPE_IPV4 = 0x0800, TYPE_ARP = 0x0806, TYPE_IPV6 = 0x86dd };
+enum { TYPE_IPV4 = 0x0800, TYPE_ARP = 0x0806, TYPE_IPV6 = 0x86dd, TYPE_SLOW = 0x8809 };
 enum { PROTOCOL_ICMP = 1, PROTOCOL_TCP = 6, PROTOCOL_UDP = 17, PROTOCOL_ICMPV6 = 58 };
 
 struct datagram {
@@ -70,17 +70,33 @@ struct datagram {
     uint8_t data[FRAME_MAX];
 };
 
+enum { CARDS_MAX = 4 };
+
+/* Card N has the MAC address 02:00:00:00:0N:01. */
+struct card {
+    bool is_stalled;    /* it sends nothing */
+    bool has_ended;     /* the driver, until the server attaches to its successor */
+    bool is_missing;    /* the driver does not start */
+    bool has_no_link;   /* see nic_set_link */
+    bool is_cut;        /* it has a carrier, but its frames are lost */
+    bool cannot_accept; /* frames for other addresses */
+    bool accepts_all;
+    uint32_t mbps, mtu_max; /* mtu_max 0: any */
+    uint32_t frames;        /* sent, without those of LACP */
+};
+
 extern struct nic {
+    struct card cards[CARDS_MAX];
+    uint32_t further_cards;
+    uint32_t input_card; /* on which frames arrive: the one that has sent last, as behind a switch */
+    void (*sees)(uint32_t card, const uint8_t *frame, uint32_t bytes); /* optional; each frame that is sent */
     bool mirrors;          /* an IPv4 packet for OTHER_IPV4 comes back, as if that host had sent it */
     bool lacks_offloads;   /* a driver of release 0.4 */
     bool lacks_pool;       /* a driver of release 0.5 */
     uint64_t pool_bytes;   /* that it has sent from the pool */
-    bool is_stalled;       /* it sends nothing */
-    uint32_t credit_bytes; /* that it sends nevertheless */
-    bool has_ended;        /* the driver, until the server attaches to its successor */
-    bool has_failing_twin; /* a second driver, which never starts */
-    uint64_t waited_ns;    /* for that one */
-    uint32_t twin_patience_ms;
+    uint32_t credit_bytes; /* that a stalled card sends nevertheless */
+    uint64_t waited_ns;    /* for missing drivers */
+    uint32_t patience_ms;  /* of those */
     uint32_t attachments;
     uint32_t datagrams; /* UDP datagrams sent, of which `last` is the latest */
     struct datagram last;
@@ -94,7 +110,8 @@ extern struct nic {
 
 /* Takes what the server has sent, and answers ARP requests. False if there was nothing. */
 bool nic_transmit(void);
-void nic_set_link(bool up);
+uint64_t mac_of(uint32_t card); /* first byte lowest */
+void nic_set_link(uint32_t card, bool up);
 void nic_erase_ring(void); /* the frames that the server has received */
 /* These queue a frame for the server. All but the first three add headers and checksums. */
 void nic_receive(const void *frame, uint32_t bytes);

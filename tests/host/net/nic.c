@@ -16,34 +16,49 @@ enum { MAC_BYTES = 6, ETHERNET_TYPE = 12 };
 enum { ARP_BYTES = 28, ARP_OPERATION = 6, ARP_SENDER = 8, ARP_TARGET = 18, ARP_REQUEST = 1, ARP_REPLY = 2 };
 
 struct nic nic;
-static handle_t memory, to_server;
-static struct netdev_shared *shared;
-static struct ring_end rx, tx;
+static struct driver {
+    handle_t memory, to_server;
+    struct netdev_shared *shared;
+    struct ring_end rx, tx;
+} drivers[CARDS_MAX];
 static uint8_t last_headers[IPV4_BYTES + UDP_BYTES];
 
-static uint32_t head_bytes(void)
+static uint32_t head_bytes(const struct driver *d)
 {
-    return shared->version >= NETDEV_VERSION_OFFLOADS ? sizeof(struct netdev_frame) : 0;
+    return d->shared->version >= NETDEV_VERSION_OFFLOADS ? sizeof(struct netdev_frame) : 0;
 }
 
 /* ---- what the server calls ---- */
 
+uint64_t mac_of(uint32_t card)
+{
+    return __builtin_bswap64(OWN_MAC | card << 8) >> 16;
+}
+
+static struct card *card_of(handle_t service)
+{
+    return handle_data(service);
+}
+
 err_t supervisor_driver(handle_t service, uint64_t deadline, const char *device_class, uint32_t index, char *name_out)
 {
-    memcpy(name_out, index ? "nic1" : "nic0", sizeof "nic0");
-    return index <= nic.has_failing_twin ? E_OK : E_NOT_FOUND;
+    memcpy(name_out, "nic0", sizeof "nic0");
+    name_out[strlen("nic")] += index;
+    return index <= nic.further_cards ? E_OK : E_NOT_FOUND;
 }
 
 err_t supervisor_find(handle_t service, uint64_t deadline, const char *name, handle_t *endpoint_out)
 {
-    if (strcmp(name, "nic1") == 0)
+    struct card *card = &nic.cards[name[strlen("nic")] - '0'];
+    if (card->is_missing)
         return E_NOT_FOUND;
-    return os_create(HANDLE_NONE, OBJECT_ENDPOINT, 0, 0, 0, endpoint_out);
+    *endpoint_out = handle_new(OBJECT_DEVICE, card, NULL);
+    return E_OK;
 }
 
 err_t supervisor_patience(handle_t service, uint64_t deadline, const char *name, uint32_t *left_ms_out)
 {
-    *left_ms_out = nic.twin_patience_ms;
+    *left_ms_out = nic.patience_ms;
     return E_OK;
 }
 
@@ -63,63 +78,90 @@ err_t os_nodes_page(handle_t service, uint64_t deadline, uint32_t position, uint
 
 err_t netdev_probe(handle_t service, uint64_t deadline, uint64_t *mac_out, uint32_t *up_out)
 {
-    *mac_out = __builtin_bswap64(OWN_MAC) >> 16;
-    *up_out = 1;
+    *mac_out = mac_of((uint32_t)(card_of(service) - nic.cards));
+    *up_out = !card_of(service)->has_no_link;
     return E_OK;
 }
 
 err_t netdev_attach(handle_t service, uint64_t deadline, handle_t rings, handle_t to_client, handle_t *to_driver_out,
                     uint64_t *mac_out, uint32_t *mtu_out)
 {
+    struct card *card = card_of(service);
+    struct driver *d = &drivers[card - nic.cards];
     const uint32_t version = ((struct netdev_shared *)memory_at(rings))->version;
     if ((nic.lacks_offloads && version != 1) || (nic.lacks_pool && version > NETDEV_VERSION_OFFLOADS))
         return E_INVALID;
-    os_handle_close(memory);
-    os_handle_close(to_server);
-    memory = handle_receive(rings);
-    to_server = handle_receive(to_client);
-    shared = (void *)memory_at(memory);
-    uint8_t *bytes = (uint8_t *)(shared + 1);
-    ring_attach(&rx, &shared->rx, bytes, shared->rx.capacity, false);
-    ring_attach(&tx, &shared->tx, bytes + shared->rx.capacity, shared->tx.capacity, true);
-    nic.has_ended = false;
+    os_handle_close(d->memory);
+    os_handle_close(d->to_server);
+    d->memory = handle_receive(rings);
+    d->to_server = handle_receive(to_client);
+    d->shared = (void *)memory_at(d->memory);
+    uint8_t *bytes = (uint8_t *)(d->shared + 1);
+    ring_attach(&d->rx, &d->shared->rx, bytes, d->shared->rx.capacity, false);
+    ring_attach(&d->tx, &d->shared->tx, bytes + d->shared->rx.capacity, d->shared->tx.capacity, true);
+    card->has_ended = card->accepts_all = false;
     nic.attachments++;
     *mtu_out = NETDEV_MTU_DEFAULT;
     os_create(HANDLE_NONE, OBJECT_NOTIFICATION, 0, 0, 0, to_driver_out);
-    return netdev_probe(service, deadline, mac_out, &shared->link_up);
+    return netdev_probe(service, deadline, mac_out, &d->shared->link_up);
 }
 
 err_t netdev_link(handle_t service, uint64_t deadline, uint32_t *up_out)
 {
-    *up_out = shared->link_up;
-    return nic.has_ended ? E_GONE : E_OK;
+    *up_out = !card_of(service)->has_no_link;
+    return card_of(service)->has_ended ? E_GONE : E_OK;
 }
 
 err_t netdev_configure(handle_t service, uint64_t deadline, uint32_t mtu, uint32_t vlan, uint32_t *granted_out)
 {
-    *granted_out = mtu;
+    const uint32_t most = card_of(service)->mtu_max;
+    *granted_out = most && most < mtu ? most : mtu;
     return E_OK;
 }
 
-void nic_set_link(bool up)
+err_t netdev_accept_all(handle_t service, uint64_t deadline)
 {
-    shared->link_up = up;
-    os_signal(to_server, NETDEV_BIT_LINK);
+    struct card *card = card_of(service);
+    card->accepts_all = !card->cannot_accept;
+    return card->accepts_all ? E_OK : E_NOT_SUPPORTED;
+}
+
+err_t netdev_speed(handle_t service, uint64_t deadline, uint32_t *mbps_out)
+{
+    *mbps_out = card_of(service)->mbps;
+    return E_OK;
+}
+
+void nic_set_link(uint32_t card, bool up)
+{
+    nic.cards[card].has_no_link = !up;
+    drivers[card].shared->link_up = up;
+    os_signal(drivers[card].to_server, NETDEV_BIT_LINK);
 }
 
 /* ---- frames for the server ---- */
 
+static bool is_for_others(const uint8_t *frame, uint32_t card)
+{
+    const uint64_t mac = mac_of(card);
+    return !(frame[0] & 1) && memcmp(frame, &mac, MAC_BYTES) != 0;
+}
+
 static void put_frame(const void *frame, uint32_t bytes, uint16_t flags)
 {
-    if (ring_put(&rx, &(struct netdev_frame){.flags = flags}, head_bytes(), frame, bytes) != E_OK)
-        shared->rx_dropped++;
-    if (ring_must_wake_consumer(&rx))
-        os_signal(to_server, NETDEV_BIT_DATA);
+    struct driver *d = &drivers[nic.input_card];
+    const struct card *card = &nic.cards[nic.input_card];
+    if (card->is_cut || (nic.further_cards && !card->accepts_all && is_for_others(frame, nic.input_card)))
+        return;
+    if (ring_put(&d->rx, &(struct netdev_frame){.flags = flags}, head_bytes(d), frame, bytes) != E_OK)
+        d->shared->rx_dropped++;
+    if (ring_must_wake_consumer(&d->rx))
+        os_signal(d->to_server, NETDEV_BIT_DATA);
 }
 
 void nic_erase_ring(void)
 {
-    memset(rx.bytes, 0, rx.capacity);
+    memset(drivers[0].rx.bytes, 0, drivers[0].rx.capacity);
 }
 
 void nic_receive(const void *frame, uint32_t bytes)
@@ -349,7 +391,7 @@ static void take_segments(const uint8_t *large, uint32_t bytes, uint32_t segment
     } while (at < bytes);
 }
 
-static void fill_from_pool(uint8_t *frame, uint32_t bytes)
+static void fill_from_pool(const struct driver *d, uint8_t *frame, uint32_t bytes)
 {
     struct netdev_pieces pieces;
     uint8_t *at =
@@ -357,34 +399,56 @@ static void fill_from_pool(uint8_t *frame, uint32_t bytes)
     at += (size_t)(at[TCP_LENGTH] >> 4) * 4;
     memcpy(&pieces, at, sizeof pieces);
     for (uint32_t n = 0; n < NETDEV_PIECES; at += pieces.bytes[n++]) {
-        memcpy(at, tx.bytes + tx.capacity + pieces.offsets[n], pieces.bytes[n]);
+        memcpy(at, d->tx.bytes + d->tx.capacity + pieces.offsets[n], pieces.bytes[n]);
         nic.pool_bytes += pieces.bytes[n];
     }
-    ASSERT(shared->version == NETDEV_VERSION_POOL && at == frame + bytes);
+    ASSERT(d->shared->version == NETDEV_VERSION_POOL && at == frame + bytes);
+}
+
+static void take_record(uint32_t card, struct netdev_frame head, uint8_t *frame, uint32_t bytes)
+{
+    const uint32_t type = get_big_endian(frame + ETHERNET_TYPE, 2);
+    if (nic.cards[card].is_cut || nic.cards[card].has_no_link)
+        return;
+    if (nic.sees)
+        nic.sees(card, frame, bytes);
+    if (type == TYPE_SLOW)
+        return;
+    nic.input_card = card;
+    nic.cards[card].frames++;
+    if ((head.flags & NETDEV_TCP_SUM) && type == TYPE_IPV4)
+        take_segments(frame, bytes, head.segment_bytes);
+    else
+        take_frame(frame, bytes);
+}
+
+static bool transmit(uint32_t card)
+{
+    static uint8_t frame[NETDEV_LARGE_FRAME_MAX];
+    struct driver *d = &drivers[card];
+    const bool is_stalled = nic.cards[card].is_stalled;
+    bool any = false;
+    for (uint32_t bytes; !nic.cards[card].has_ended && ring_peek(&d->tx, &bytes) == E_OK; any = true) {
+        if (is_stalled && bytes > nic.credit_bytes)
+            break;
+        nic.credit_bytes -= is_stalled ? bytes : 0;
+        struct netdev_frame head = {0};
+        ring_copy(&d->tx, 0, &head, head_bytes(d));
+        ring_copy(&d->tx, head_bytes(d), frame, bytes - head_bytes(d));
+        if (head.flags & NETDEV_IN_POOL)
+            fill_from_pool(d, frame, bytes - head_bytes(d));
+        ring_drop(&d->tx, bytes);
+        take_record(card, head, frame, bytes - head_bytes(d));
+    }
+    if (ring_must_wake_producer(&d->tx))
+        os_signal(d->to_server, NETDEV_BIT_DATA);
+    return any;
 }
 
 bool nic_transmit(void)
 {
-    static uint8_t frame[NETDEV_LARGE_FRAME_MAX];
     bool any = false;
-    if (!shared)
-        return false;
-    for (uint32_t bytes; !nic.has_ended && ring_peek(&tx, &bytes) == E_OK; any = true) {
-        if (nic.is_stalled && bytes > nic.credit_bytes)
-            break;
-        nic.credit_bytes -= nic.is_stalled ? bytes : 0;
-        struct netdev_frame head = {0};
-        ring_copy(&tx, 0, &head, head_bytes());
-        ring_copy(&tx, head_bytes(), frame, bytes - head_bytes());
-        if (head.flags & NETDEV_IN_POOL)
-            fill_from_pool(frame, bytes - head_bytes());
-        ring_drop(&tx, bytes);
-        if ((head.flags & NETDEV_TCP_SUM) && get_big_endian(frame + ETHERNET_TYPE, 2) == TYPE_IPV4)
-            take_segments(frame, bytes - head_bytes(), head.segment_bytes);
-        else
-            take_frame(frame, bytes - head_bytes());
-    }
-    if (ring_must_wake_producer(&tx))
-        os_signal(to_server, NETDEV_BIT_DATA);
+    for (uint32_t card = 0; card < CARDS_MAX; card++)
+        any |= drivers[card].shared && transmit(card);
     return any;
 }

@@ -78,7 +78,7 @@ static void test_input_and_output_outlast_the_driver(void)
 {
     start();
     leave_input_in_the_ring();
-    nic.has_ended = true;
+    nic.cards[0].has_ended = true;
     send_more(&second, LENT_BYTES);
     streams_finish(&second, 1);
     CHECK_EQUAL(nic.attachments, 2);
@@ -100,7 +100,7 @@ static bool check_first_bytes(uint8_t *packet, uint32_t bytes)
 static void test_a_waiting_frame_of_a_reset_connection_keeps_its_data(void)
 {
     start();
-    nic.is_stalled = true;
+    nic.cards[0].is_stalled = true;
     send_more(&first, LENT_BYTES);
     OK(socket_set(first.from, WAIT, SOCKET_LINGER, 1));
     os_handle_close(first.from);
@@ -108,7 +108,7 @@ static void test_a_waiting_frame_of_a_reset_connection_keeps_its_data(void)
     second.total = second.sent = second.received = 1; /* its bytes differ from those of the first */
     send_more(&second, LENT_BYTES);
     path.passes = check_first_bytes;
-    nic.is_stalled = false;
+    nic.cards[0].is_stalled = false;
     streams_finish(&second, 1);
     CHECK(checked_bytes > 0);
 }

@@ -82,7 +82,7 @@ static void test_a_crowd_loses_nothing(void)
                 ended++;
         }
         CHECK(ms < HANG_MS);
-        nic.has_ended |= moved && below(500) == 0;
+        nic.cards[0].has_ended |= moved && below(500) == 0;
         step_ms = moved ? 20 : step_ms + step_ms / 4 + 1;
         machine_run(step_ms);
     }
@@ -111,7 +111,7 @@ static void test_a_flood_of_datagrams_shares_the_nic(void)
     start(64, NULL);
     connect_pair(listener, OTHER_IPV4, PORT, &s.from, &s.to);
     const handle_t flood = new_socket(SOCKET_IPV4, SOCKET_DATAGRAM);
-    nic.is_stalled = true;
+    nic.cards[0].is_stalled = true;
     for (int round = 0; round < ROUNDS; round++) {
         while (socket_send_to(flood, WAIT, OTHER_IPV4 + 1, PORT, data, sizeof data) == E_OK && round > 0)
             continue;

@@ -77,9 +77,9 @@ static void test_a_lease_brings_mtu_and_dns_and_outlives_the_driver(void)
     uint8_t dns[NET_INTERFACE_DNS_MAX];
     START("address=dhcp");
     lease(1460);
-    nic.has_ended = true;
+    nic.cards[0].has_ended = true;
     machine_run(5000);
-    CHECK(!nic.has_ended && has_logged("the NIC driver ended"));
+    CHECK(!nic.cards[0].has_ended && has_logged("the NIC driver ended"));
     CHECK_EQUAL(own_address(), OWN_IPV4);
     OK(net_interface(server, WAIT, &mtu, NULL, dns, sizeof dns, &bytes));
     CHECK(mtu == 1460 && bytes == 4 && memcmp(dns, (uint8_t[]){10, 0, 0, 2}, 4) == 0);
@@ -373,7 +373,8 @@ static void test_ntp_backs_off_and_obeys_refusals(void)
 
 static void test_a_failing_driver_does_not_stall_each_survey(void)
 {
-    nic.has_failing_twin = true;
+    nic.further_cards = 1;
+    nic.cards[1].is_missing = true;
     START(FIXED_ADDRESS, "nic=02:00:00:00:00:09");
     machine_run(10000);
     nic.waited_ns = 0;
@@ -383,12 +384,13 @@ static void test_a_failing_driver_does_not_stall_each_survey(void)
 
 static void test_the_first_choice_waits_for_slow_firmware(void)
 {
-    nic.has_failing_twin = true;
-    nic.twin_patience_ms = 1000;
+    nic.further_cards = 1;
+    nic.cards[1].is_missing = true;
+    nic.patience_ms = 1000;
     START(FIXED_ADDRESS, "nic=02:00:00:00:00:09");
     machine_run(60000);
     CHECK(nic.attachments == 0 && nic.waited_ns == 0);
-    nic.twin_patience_ms = 0;
+    nic.patience_ms = 0;
     machine_run(10000);
     CHECK_EQUAL(nic.attachments, 1);
 }
@@ -414,7 +416,7 @@ static void test_a_ping_needs_a_carrier_and_an_answer(void)
     CHECK_EQUAL(net_ping(server, WAIT, OTHER_IPV4, 56, 100, NULL), E_TIMED_OUT);
     nic.mirrors = true;
     OK(net_ping(server, WAIT, OTHER_IPV4, 8000, 100, NULL)); /* in fragments */
-    nic_set_link(false);
+    nic_set_link(0, false);
     CHECK_EQUAL(net_ping(server, WAIT, OTHER_IPV4, 56, 100, NULL), E_UNREACHABLE);
 }
 

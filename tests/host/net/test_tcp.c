@@ -306,14 +306,14 @@ static void test_bulk_data_leaves_space_for_the_cluster(void)
     machine_run(ROUND_TRIP_MS);
     struct stream bulk = {.from = client, .to = accepted, .total = MIB};
     const handle_t flood = new_socket(SOCKET_IPV4, SOCKET_DATAGRAM);
-    nic.is_stalled = true;
+    nic.cards[0].is_stalled = true;
     stream_send(&bulk);
     for (int i = 0; i < 300; i++)
         (void)socket_send_to(flood, WAIT, OTHER_IPV4, PORT, data, sizeof data);
     OK(ring_attach(&out, &machine_peer_rings()->out, machine_peer_rings() + 1, PEER_RING_BYTES, false));
     OK(ring_put(&out, &vote, sizeof vote, data, sizeof data));
     stream_receive(&bulk); /* wakes the server */
-    nic.is_stalled = false;
+    nic.cards[0].is_stalled = false;
     machine_run(0);
     CHECK_EQUAL(nic.last.to_port, PEER_PORT);
     streams_finish(&bulk, 1);

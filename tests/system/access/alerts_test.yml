@@ -14,6 +14,7 @@ tests:
       - {series: 'shoal_fs_health{state="degraded"}', values: 1+0x10}
       - {series: shoal_checkpoints_overdue, values: 2+0x10}
       - {series: shoal_disks_with_warnings, values: 1+0x10}
+      - {series: shoal_bond_links_up, values: 1+0x10}
       - {series: shoal_certificate_expiry_seconds, values: 86400+0x10}
     promql_expr_test:
       - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
@@ -28,4 +29,5 @@ tests:
           - {labels: '{alertname="ShoalDataDegraded"}', value: 1}
           - {labels: '{alertname="ShoalCheckpointOverdue"}', value: 1}
           - {labels: '{alertname="ShoalCertificateExpires"}', value: 1}
+          - {labels: '{alertname="ShoalBondDegraded"}', value: 1}
           - {labels: '{alertname="ShoalDiskWarning"}', value: 1}

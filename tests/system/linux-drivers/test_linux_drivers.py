@@ -1,5 +1,6 @@
 """Linux's drivers. These tests need `make system-needs LINUX=1`, which `make test-long` runs."""
 import concurrent.futures
+import os
 import pathlib
 import re
 import shutil
@@ -7,6 +8,7 @@ import subprocess
 import sys
 
 import pytest
+from bond_rack import bond_rack, check_lacp
 from discarding import check_that_disk_files_shrink
 from shoalcluster import paths
 from shoalmachines import devices, emulator, matrix
@@ -46,6 +48,16 @@ def test_traffic_and_writes_survive_link_loss_kills_and_a_power_cut(start, machi
     until(cluster, 1, "ping 10.0.0.2 1", "1 of 1 answered")
     matrix.check(cluster, machine)
     check_no_warning(cluster)
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="network namespaces and tap devices need root")
+@pytest.mark.parametrize("nics", [("e1000", "vmxnet3"), ("vmxnet3", "e1000")], ids="-".join)
+def test_a_bond(logs, nics):
+    with bond_rack(logs) as rack:
+        node, _, drivers = check_lacp(rack, nics, "nic_driver=linux")
+        assert drivers == [f"linux_{nic}-0" for nic in nics]
+        assert "1000 Mbit/s" in node.say("ifconfig")
+        assert not re.search("WARNING:|BUG:|Linux stopped", node.say("log"))
 
 
 @pytest.mark.parametrize("nic, choice, mtu", [("e1000e", "linux", 9000), ("igb", "linux", 9000), ("vmxnet3", "dpdk", 3000)])

@@ -105,21 +105,26 @@ class Rack:
         server.expect("ready: power the machines on")
         return server
 
+    def connect(self, number, nic, bridge):
+        """Returns QEMU's arguments for the machine's NIC."""
+        if number not in self.cabled:
+            self.shell(f"ip tuntap add tap{number} mode tap; ip link set tap{number} master {bridge} up")
+        return ["-netdev", f"tap,id=net,ifname=tap{number},script=no,downscript=no,vnet_hdr=off",
+                "-device", f"{nic},netdev=net,mac={qemu.mac_of(number)},bootindex=1"]
+
     def power_on(self, number, nic, disk=None, firmware=qemu.firmware(), bridge="br0", extra=(), disk_bytes=64 << 20):
         """The disk and the firmware variables stay from one power-on to the next."""
         variables, image = self.folder / f"variables{number}", self.folder / f"disk{number}"
         if not image.exists():
             image.touch()
             os.truncate(image, disk_bytes)
+        network = self.connect(number, nic, bridge)
         if number not in self.cabled:
             self.cabled.add(number)
-            self.shell(f"ip tuntap add tap{number} mode tap; ip link set tap{number} master {bridge} up")
             if firmware:
                 shutil.copy(firmware[1], variables)
         command = [qemu.QEMU, "-machine", "q35", "-cpu", "max", "-accel", "tcg", "-m", "256", "-nodefaults", "-display", "none",
-                   "-serial", "stdio", "-uuid", f"5e0a1000-1111-4222-8333-{number:012}",
-                   "-netdev", f"tap,id=net,ifname=tap{number},script=no,downscript=no,vnet_hdr=off",
-                   "-device", f"{nic},netdev=net,mac={qemu.mac_of(number)},bootindex=1", *extra]
+                   "-serial", "stdio", "-uuid", f"5e0a1000-1111-4222-8333-{number:012}", *network, *extra]
         if firmware:
             command += ["-drive", f"if=pflash,format=raw,readonly=on,file={firmware[0]}",
                         "-drive", f"if=pflash,format=raw,file={variables}"]

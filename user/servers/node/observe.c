@@ -116,6 +116,8 @@ void observe_log_line(const char *text)
     } else if (begins(text, "disks: warning: ")) {
         event_add("disk", THIS_NODE, "%s", text + strlen("disks: warning: "));
         disk_health_refresh();
+    } else if (begins(text, BOND_LOG_PREFIX)) {
+        event_add("bond", THIS_NODE, "%s", text + strlen(BOND_LOG_PREFIX));
     } else if (begins(text, SHARE_LOG_PREFIX) && is_news(text)) {
         observe_refusal(text + strlen(SHARE_LOG_PREFIX));
     } else if (begins(text, OBSTACLE_LOG_PREFIX) && is_news(text)) {

@@ -4,9 +4,9 @@
 
 #include <abi/types.h>
 
-#define CONFIG_KEYS_MAX   48u
+#define CONFIG_KEYS_MAX   56u
 #define CONFIG_BYTES_MAX  16384u
-#define CONFIG_ERROR_TEXT 448u
+#define CONFIG_ERROR_TEXT 640u
 
 struct config {
     const char *values[CONFIG_KEYS_MAX]; /* by the key's place in the list; NULL: not given. Into pool */

@@ -2,3 +2,4 @@
 #pragma once
 
 #define SPINNING_LOG_PREFIX "supervisor: busy: "
+#define BOND_LOG_PREFIX     "net: bond: "

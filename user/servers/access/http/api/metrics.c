@@ -3,12 +3,16 @@
 #include "http/http.h"
 #include "http/protocol/tls.h"
 
+#include <abi/bond_link.h>
+#include <base/mac_text.h>
 #include <control/disk_health.h>
 #include <control/jobs.h>
 #include <control/node.h>
 #include <control/nodes.h>
 #include <control/overdue.h>
+#include <idl/net.h>
 #include <math.h>
+#include <os/service.h>
 #include <os/startup.h>
 #include <os/syscall.h>
 #include <shoal/locks.h>
@@ -96,6 +100,48 @@ static void write_clock(struct page *p, handle_t cluster)
            "Whether the clock follows an NTP server or the cluster.");
     METRIC(p, "clock_offset_seconds", -(double)clock.offset_ns / NS_PER_S,
            "How far the clock was ahead of its source at the last reading.");
+}
+
+#define LINK_SAMPLE(p, l, value, ...) SAMPLE(p, value, "nic", (l)->nic, "mac", mac_text((l)->mac).text, __VA_ARGS__)
+
+static void write_links(struct page *p, const struct bond_link *links, const struct bond_link *end)
+{
+    unsigned up = 0;
+    family(p, "bond_link_up", "Whether a link of the bond carries traffic or can take over.");
+    for (const struct bond_link *l = links; l < end; up += l++->is_up)
+        LINK_SAMPLE(p, l, l->is_up, NULL);
+    METRIC(p, "bond_links_up", up, "Links of the bond that are up.");
+    family(p, "bond_link_active", "Whether a link carries traffic.");
+    for (const struct bond_link *l = links; l < end; l++)
+        LINK_SAMPLE(p, l, l->is_active, NULL);
+    family(p, "bond_link_losses_total", "How often a link has ceased to be up.");
+    for (const struct bond_link *l = links; l < end; l++)
+        LINK_SAMPLE(p, l, l->losses, NULL);
+    family(p, "bond_link_received_bytes_total", "Bytes received on a link.");
+    for (const struct bond_link *l = links; l < end; l++)
+        LINK_SAMPLE(p, l, l->received_bytes, NULL);
+    family(p, "bond_link_sent_bytes_total", "Bytes sent on a link.");
+    for (const struct bond_link *l = links; l < end; l++)
+        LINK_SAMPLE(p, l, l->sent_bytes, NULL);
+    family(p, "bond_link_partner_info", "The switch and port at the other end of a link, by LACP.");
+    for (const struct bond_link *l = links; l < end; l++) {
+        char port[12];
+        if (l->partner)
+            LINK_SAMPLE(p, l, 1, "partner", mac_text(l->partner).text, "port", utoa(l->partner_port, port, 10));
+    }
+}
+
+static void write_bond(struct page *p)
+{
+    struct bond_link links[BOND_LINKS_MAX];
+    char mode[NET_BOND_MODE_MAX + 1];
+    uint32_t bytes;
+    handle_t net;
+    if (os_lookup("net", api_deadline(), &net) != E_OK)
+        return;
+    if (net_bond(net, api_deadline(), mode, links, sizeof links, &bytes) == E_OK)
+        write_links(p, links, links + bytes / sizeof *links);
+    os_handle_close(net);
 }
 
 static void write_raft(struct page *p, const struct cluster_status *s)
@@ -422,6 +468,7 @@ void api_metrics(struct exchange *x)
     write_machine(&p);
     write_clock(&p, x->cluster);
     write_from(&p, x->cluster, list_own_disks, write_disks);
+    write_bond(&p);
     write_raft(&p, &status);
     if (local)
         return;
