@@ -48,6 +48,7 @@ struct peer {
     uint64_t returned_at;                      /* when a reply last ended a long silence */
     uint64_t silent_since, pinged_at;          /* the first is 0 after a reply */
     uint64_t suspected_since, suspected_until; /* see quorum/probes.h */
+    uint64_t probed_id;                        /* the register of its last probe */
     bool has_failed_probe;                     /* so it is of a later release than 0.7 */
     bool has_returned;                         /* from a silence, during this suspicion */
     uint64_t awaited_until;                    /* for kept_states_broadcast; 0: it has answered */

@@ -64,9 +64,13 @@ enum verdict probes_await(struct fs *fs, struct call *call, uint64_t id)
 {
     const uint32_t node = call->node;
     const uint64_t began_at = host_now();
-    if (rpc_wait(call, began_at + time_to_probe(fs, node)) == E_OK)
+    if (rpc_wait(call, began_at + time_to_probe(fs, node)) == E_OK) {
+        if (fs_peer(fs, node)->probed_id == id)
+            fs_peer(fs, node)->suspected_until = 0;
         return SERVER_WORKS;
+    }
     rpc_ping(fs, node);
+    fs_peer(fs, node)->probed_id = id;
     const uint64_t lost_at = suspect(fs_peer(fs, node), began_at) + SILENCE;
     const uint64_t least = CONFIRMATION_TIME + rpc_patience(fs, node);
     const bool is_due = host_now() + least >= lost_at, may_give_up = is_due && confirm_own_lease(fs) == E_OK;
