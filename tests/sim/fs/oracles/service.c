@@ -25,7 +25,6 @@ struct service {
     uint64_t hopeful_at; /* when its calls may last have got further, or could not fail */
     uint64_t lease;      /* its fence at the last look */
     uint32_t missing;    /* the nodes that did not serve it then */
-    uint32_t epoch;      /* of its roster then. In a new one, other replicas may answer */
     bool needs_lossy_link;
 };
 
@@ -100,11 +99,9 @@ static void watch_node(uint32_t node, const struct node_set *voters, uint32_t ab
         s->slowed_at = true_now();
     if (!is_member || missing || slow)
         impaired_at = true_now();
-    const uint32_t epoch = n->fs && n->fs->roster ? n->fs->roster->epoch : 0;
-    if (!is_running(node) || epoch != s->epoch || missing < s->missing || (is_member && missing <= spare) ||
+    if (!is_running(node) || missing < s->missing || (is_member && missing <= spare) ||
         (s->missing <= spare && missing > spare) || world.loss_percent)
         s->hopeful_at = true_now();
-    s->epoch = epoch;
     s->lease = lease;
     s->missing = missing;
 }
