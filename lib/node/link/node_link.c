@@ -161,10 +161,8 @@ static bool read_hello(struct wire_reader *r, struct hello *h)
     h->led = flags >> 3 & 1;
     h->log_failing = flags >> 4 & 1;
     h->had_number = flags >> 5 & 1;
-    for (int i = 0; i < 2; i++)
-        h->cluster_id[i] = wire_get_u64(r);
-    for (int i = 0; i < 2; i++)
-        h->log_id[i] = wire_get_u64(r);
+    wire_get_id(r, h->cluster_id);
+    wire_get_id(r, h->log_id);
     uint64_t epoch = wire_get_u64(r);
     h->epoch = (uint32_t)epoch;
     h->last_term = wire_get_u64(r);

@@ -25,17 +25,13 @@ void node_log_key_draw(struct node *n)
 
 /* ---- what is kept ---- */
 
-static void slot_key(const uint8_t salt[32], const uint8_t keeper[32], uint8_t key_out[32])
-{
-    static const char purpose[] = "shoal kept log key";
-    seal_hkdf(salt, 32, keeper, 32, purpose, sizeof(purpose) - 1, key_out, 32);
-}
+#define SLOT_PURPOSE "shoal kept log key"
 
 static void put_slot(struct node *n, struct wire_writer *w, const uint8_t salt[32], uint64_t id,
                      const uint8_t keeper[32])
 {
     uint8_t key[32], sealed[32 + SEAL_TAG_BYTES];
-    slot_key(salt, keeper, key);
+    seal_derive(salt, keeper, SLOT_PURPOSE, key);
     memcpy(sealed, n->log_key.pair.secret, 32);
     seal_encrypt(key, id, "", 0, sealed, 32);
     wire_put_u64(w, id);
@@ -75,7 +71,7 @@ static bool open_with(struct node *n, uint64_t id, const uint8_t keeper[32])
         uint8_t key[32], open[32 + SEAL_TAG_BYTES];
         uint64_t of = wire_get_u64(&r);
         wire_get_bytes(&r, open, sizeof(open));
-        slot_key(salt, keeper, key);
+        seal_derive(salt, keeper, SLOT_PURPOSE, key);
         bool good = of == id && seal_decrypt(key, id, "", 0, open, 32);
         if (good)
             n->log_key.pair = noise_pair_of(open);
@@ -135,10 +131,8 @@ struct tables_log_key node_log_key_of(const struct node *n, const uint8_t public
 {
     struct wire_reader r = wire_reader(public, 32);
     struct tables_log_key k = {.cluster_key = node_keys_now(n)};
-    for (int i = 0; i < 2; i++)
-        k.low[i] = wire_get_u64(&r);
-    for (int i = 0; i < 2; i++)
-        k.high[i] = wire_get_u64(&r);
+    wire_get_id(&r, k.low);
+    wire_get_id(&r, k.high);
     return k;
 }
 

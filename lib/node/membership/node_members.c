@@ -254,8 +254,7 @@ void node_members_heard(struct node *n, struct other *o)
 void node_take_removed(struct node *n, struct wire_reader *r)
 {
     uint64_t cluster_id[2];
-    for (int i = 0; i < 2; i++)
-        cluster_id[i] = wire_get_u64(r);
+    wire_get_id(r, cluster_id);
     if (!wire_done(r) || !same_id(cluster_id, n->cluster_id))
         return;
     if (!n->members.removed_told_ns)

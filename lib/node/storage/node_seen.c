@@ -108,8 +108,7 @@ void node_seen_check(struct node *n, const struct other *o)
 void node_take_older(struct node *n, struct wire_reader *r)
 {
     uint64_t log_id[2], last_term;
-    for (int i = 0; i < 2; i++)
-        log_id[i] = wire_get_u64(r);
+    wire_get_id(r, log_id);
     uint64_t index = wire_get_u64(r), term = wire_get_u64(r);
     if (!wire_done(r) || !n->raft_running || !n->durable || !same_id(log_id, n->log_id) || node_repairing(n))
         return;

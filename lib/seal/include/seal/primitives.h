@@ -20,6 +20,11 @@ void seal_sha256_add(struct seal_sha256 *s, const void *bytes, size_t count);
 void seal_sha256_end(const struct seal_sha256 *s, uint8_t hash_out[32]);
 void seal_hkdf(const void *salt, size_t salt_bytes, const void *secret, size_t secret_bytes, const void *info,
                size_t info_bytes, void *out, size_t out_bytes);
+/* The same, for the usual sizes. */
+static inline void seal_derive(const uint8_t salt[32], const uint8_t secret[32], const char *purpose, uint8_t out[32])
+{
+    seal_hkdf(salt, 32, secret, 32, purpose, __builtin_strlen(purpose), out, 32);
+}
 
 void seal_x25519_public(const uint8_t secret[32], uint8_t public_out[32]);
 /* False if the result is all zero: the other side sent a point of low order. */
