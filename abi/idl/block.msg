@@ -59,3 +59,7 @@ op health_page 11 "DISK_PAGE_BYTES of the disk's own health data, padded with ze
   in   u32 page
   lend out data
   fail E_IO, E_NOT_SUPPORTED
+
+op revoke 12 "Every range of this disk that `open` has made fails from now on. A flush of a later range waits for their writes"
+  in  u32 unit
+  fail E_NOT_FOUND, E_ACCESS, E_NO_ENTRY

@@ -349,3 +349,8 @@ op all_versions 127 "As versions, for every node, in pages as those of all_nodes
   out u32 level
   out bytes rows[3900]
   fail E_NOT_DELIVERED
+
+op disk_keys 128 "struct disk_keys of abi/encryption.h. Unless on_disks is 0, this node counts as having a new cluster key only once on_disks is that key's id"
+  in  u64 on_disks
+  out bytes keys[160]
+  fail E_NOT_DELIVERED, E_NO_RIGHT

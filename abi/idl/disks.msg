@@ -39,3 +39,31 @@ op health 7 "Asks the index-th disk of the last listing for its struct disk_heal
   in  u32 index
   out bytes row[256]
   fail E_NOT_FOUND
+
+op open_log 8 "As `open` for a log, with its key if it is encrypted. Sector 0 follows the header. E_AGAIN: it will open without the cluster's help. E_ACCESS: it is locked"
+  in  u32 index
+  out handle block
+  out u32 sector_bytes
+  out bytes key[64]
+  fail E_NOT_FOUND, E_AGAIN, E_IO, E_ACCESS
+
+op open_store 9 "As `open_data`, with the partition's key if it is encrypted. Sector 0 follows the header. E_AGAIN: it has no key at present"
+  in  u32 index
+  out handle block
+  out bytes key[64]
+  fail E_IO, E_AGAIN
+
+op encryption 10 "struct disk_encryption of abi/encryption.h for the disks of the last listing, from the first-th on. An answer that is not full is the last"
+  in  u32 first
+  out bytes rows[3600]
+
+op encrypt 11 "Take the index-th disk from its users, overwrite its partitions, and make them encrypted ones with new keys. E_RANGE: one is too small. E_NOT_SUPPORTED: the CPU has no AES instructions. E_CONFLICT: the node could not rejoin without this log, since it did not boot with the cluster's only key"
+  in  u32 index
+  in  bool only_checks
+  in  string serial[40]
+  fail E_NOT_FOUND, E_IO, E_RANGE, E_NOT_SUPPORTED, E_CONFLICT
+
+op erase 12 "Take the index-th disk from its users, and destroy its keys. E_NOT_SUPPORTED: one of its partitions is not encrypted"
+  in  u32 index
+  in  string serial[40]
+  fail E_NOT_FOUND, E_IO, E_READ_ONLY, E_NOT_SUPPORTED

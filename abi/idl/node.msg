@@ -50,3 +50,15 @@ op disks 8 "The last struct disk_health of this node's disks, from the first-th 
 op all_stopped 9 "In a shutdown of all nodes: whether this node knows that all have stopped their work, and whether it has begun to stop its own"
   out bool stopped
   out bool leaving
+
+op encryption 10 "As disks.encryption. E_TIMED_OUT: the disks server is busy"
+  in  u32 first
+  out bytes rows[3600]
+  fail E_TIMED_OUT
+
+op encrypt 11 "As disks.encrypt, for callers that came through NODE_ADMINS_OFFER. The disk with the log is changed at the end of a reboot, which this begins. With `undrains`, the node ends its own drain just before"
+  in  u32 index
+  in  bool only_checks
+  in  bool undrains
+  in  string serial[40]
+  fail E_NO_RIGHT, E_NOT_FOUND, E_IO, E_RANGE, E_NOT_SUPPORTED, E_CONFLICT, E_BUSY

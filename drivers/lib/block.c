@@ -14,7 +14,7 @@ struct range {
     const struct block_hardware *unit;
     uint64_t first, sectors;
     bool is_open;
-    bool is_removed;           /* its disk */
+    bool is_removed;           /* its disk, or it was revoked */
     uint64_t written, flushed; /* its writes that have ended in the cache, and how many of them a flush has covered */
     bool owed_error;           /* another range's flush failed while this one had writes in the cache */
 };
@@ -330,6 +330,14 @@ static err_t handle_open(struct request *r, const struct block_open_in *in, stru
     return err;
 }
 
+static err_t handle_revoke(struct request *r, const struct block_revoke_in *in, struct block_revoke_out *out)
+{
+    const err_t err = check_unit(r, in->unit);
+    for (struct range *range = disk.ranges + 1; err == E_OK && range < disk.ranges + RANGES_MAX; range++)
+        range->is_removed |= range->is_open && range->unit == &disk.hardware[in->unit];
+    return err;
+}
+
 static void range_closed(void *context, uint64_t badge)
 {
     disk.ranges[badge].is_open = false;
@@ -525,6 +533,7 @@ err_t block_run_units(struct driver *driver, const struct block_hardware *units,
                                                  .commit = handle_commit,
                                                  .describe = handle_describe,
                                                  .open = handle_open,
+                                                 .revoke = handle_revoke,
                                                  .transfer = handle_transfer,
                                                  .recovery = handle_recovery,
                                                  .discard = handle_discard,

@@ -9,7 +9,7 @@ NATIVE_SEAL := $(patsubst %,lib/seal/src/%.o,chacha_avx2 cipher primitives)
 $(NATIVE)/user.o: $(PLAIN_COPY) $(LIBC)/shared_heap.o $(LIBC)/thread_heap.o \
   $(call user_objs,lib/base/crc32c lib/base/sha256 user/lib/images/unpack \
     $(addprefix user/libc/,memory/malloc text/scan thread/lock)) \
-  $(addprefix $(USER)/programs/bin/fsd.dir/,$(NATIVE_SEAL) $(FS)/buffer.o) $(addprefix $(USER)/,fs/libbearssl.a libinflate.a libnewlib.a)
+  $(addprefix $(USER)/programs/bin/fsd.dir/,$(NATIVE_SEAL) $(FS)/buffer.o $(XTS_SOURCES:.c=.o)) $(USER_CRYPTO) $(addprefix $(USER)/,libinflate.a libnewlib.a)
 $(NATIVE)/runtime.o: $(PLAIN_COPY)
 $(NATIVE)/kernel.o: $(call kernel_objects,bearssl/% lib/base/crc32c lib/base/sha256 $(NATIVE_SEAL:.o=) \
   $(addprefix kernel/arch/x86_64/memory/,copy memory_ops))
@@ -19,7 +19,7 @@ $(NATIVE_OBJECTS): $(NATIVE)/%.o:
 	@$(LLD) -r --unique --strip-debug $^ -o $@
 	@llvm-objcopy --prefix-symbols=$*_ $@
 $(NATIVE)/bench: $(wildcard tests/bench/native/*) $(NATIVE_OBJECTS)
-	@$(CLANG) -std=gnu11 -O2 $(WARN) -Wno-missing-prototypes $(USER_INCLUDE_OS) $(IMAGES_INCLUDE) -Ilib/seal/include \
+	@$(CLANG) -std=gnu11 -O2 $(WARN) -Wno-missing-prototypes $(USER_INCLUDE_OS) $(IMAGES_INCLUDE) $(XTS_INCLUDE) -Ilib/seal/include \
 	  -isystem $(DEFLATE) -isystem $(THIRD)/xxhash/src -fPIC -no-pie -pthread -fuse-ld=lld -Wl,--gc-sections \
 	  $(filter %.c %.o,$^) -lcrypto -ldeflate -lxxhash -lm -o $@
 lint-commands: $(NATIVE)/bench

@@ -21,7 +21,7 @@ FAKE_KERNEL_FLAGS := -Itests/host/lib/kernel/fake -Iuser/libos/include -Ilib/bas
 
 # These sources need no area's mock headers, so one object of each serves all areas, the fuzz targets and the sanitized simulator.
 SANITIZED := $(HOST_OUT)/obj
-SANITIZED_FS := $(FS_CORE) $(wildcard tests/sim/fs/*.c tests/sim/fs/oracles/*.c)
+SANITIZED_FS := $(FS_CORE) $(XTS_SOURCES) $(wildcard tests/sim/fs/*.c tests/sim/fs/oracles/*.c)
 SANITIZED_SOURCES := $(sort $(wildcard lib/*/*.c lib/*/*/*.c) $(SANITIZED_FS) $(FAKE_KERNEL) \
   $(addprefix user/servers/logstore/,superblock.c groups.c scan.c) $(addprefix tests/host/,lib/base_assert.c node/lab.c node/disk.c))
 SANITIZED_FLAGS := -Iabi/include $(patsubst %,-I%,$(wildcard lib/*/include)) -Ilib/node -Itests/host/include -isystem $(BEARSSL)/inc
@@ -30,7 +30,7 @@ FUZZ_COVERAGE := -fsanitize-coverage=inline-8bit-counters,pc-table
 # For code that takes longer to optimise than its tests take to run.
 UNOPTIMISED := -O0
 
-$(SANITIZED_FS:%.c=$(SANITIZED)/%.o): SANITIZED_FLAGS += $(FS_INCLUDE) -Itools/linear -D_GNU_SOURCE -fno-strict-aliasing
+$(SANITIZED_FS:%.c=$(SANITIZED)/%.o): SANITIZED_FLAGS += $(FS_INCLUDE) $(XTS_INCLUDE) -Itools/linear -D_GNU_SOURCE -fno-strict-aliasing
 $(SANITIZED_FS:%.c=$(SANITIZED)/%.o): | $(THIRD)/xxhash/src.stamp
 $(FAKE_KERNEL:%.c=$(SANITIZED)/%.o): SANITIZED_FLAGS += $(FAKE_KERNEL_FLAGS)
 $(SANITIZED)/%.o: %.c tests/host/rules.mk $(FLAGS) | $(BEARSSL).stamp

@@ -35,7 +35,7 @@ $(AGE_VOLUME): SIM_CFLAGS += $(FS_SIM_CFLAGS) -iquote tests/sim/fs
 $(AGE_VOLUME): | $(THIRD)/xxhash/src.stamp
 $(BUILD)/age/volume: $(AGE_VOLUME) \
   $(patsubst %.c,$(BUILD)/sim/%.o,$(FS_CORE) $(filter-out %/main.c,$(wildcard tests/sim/fs/*.c)) tools/linear/linear.c \
-    lib/base/crc32c.c lib/base/format.c)
+    lib/base/crc32c.c lib/base/format.c $(XTS_SOURCES)) $(BUILD)/host/bearssl.a
 	@mkdir -p $(@D)
 	@$(CLANG) $^ -lsqlite3 -o $@
 -include $(AGE_HISTORY:.o=.d) $(AGE_VOLUME:.o=.d)

@@ -48,6 +48,7 @@ ROWS = [
     ("user/libc/", {"abi", "base", "libos", "libc"}),
     ("user/lib/*/", PROGRAM),
     ("user/servers/access/", PROGRAM | {"bearssl", "mail"}),
+    ("user/servers/disks/", PROGRAM | {"seal"}),
     ("user/servers/fs/", PROGRAM | {"wire", "seal", "hashring", "paxos"}),
     ("user/servers/node/", PROGRAM | {"node"}),
     ("user/servers/*/", PROGRAM | {"wire", "raft"}),

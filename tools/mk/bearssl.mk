@@ -1,5 +1,5 @@
 # The primitives that lib/seal stands on, from the distribution's BearSSL: constant-time code, without vector registers.
-# AES-GCM and X25519 are OpenSSL's, whose objects go wherever BearSSL's do.
+# AES-GCM, AES-XTS and X25519 are OpenSSL's, whose objects go wherever BearSSL's do.
 BEARSSL := $(THIRD)/bearssl/src
 BEARSSL_SRCS := $(addprefix $(BEARSSL)/src/,symcipher/chacha20_ct.c symcipher/poly1305_ctmulq.c \
   hash/sha2small.c mac/hmac.c kdf/hkdf.c codec/dec32be.c codec/enc32be.c codec/dec32le.c codec/enc32le.c codec/ccopy.c)
@@ -37,6 +37,12 @@ $(1)/%.o: $(BEARSSL)/src/%.c
 -include $(patsubst %.o,%.d,$(call bearssl_objs,$(1)))
 endef
 $(BEARSSL_SRCS) $(BEARSSL)/inc/bearssl.h: $(THIRD)/bearssl/src.stamp ;
+
+# The archive for servers.
+USER_CRYPTO := $(BUILD)/user/libbearssl.a
+$(eval $(call BEARSSL_RULES,$(BUILD)/user/bearssl,$$(USER_CFLAGS) -Ilib/base/freestanding))
+$(USER_CRYPTO): $(call bearssl_objs,$(BUILD)/user/bearssl)
+	@rm -f $@ && llvm-ar rcs $@ $^
 
 # The archive for test programs.
 $(eval $(call BEARSSL_RULES,$(BUILD)/host/bearssl,-O2 -g))

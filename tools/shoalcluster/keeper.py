@@ -205,7 +205,10 @@ class Keeper:
         self.prepare_firmware_files(number)
         spec = self.spec(number)
         if number in self.disk_numbers() and self.settings.get("partition", True):
-            gpt.prepare(self.disk_path(number), models.sector_bytes(spec["disk_model"]), os.path.join(spec["build"], "shoal.img"))
+            conf = "\n".join(line for only, line in self.settings["conf"] if only in (0, number))
+            choices = re.findall(r"(?m)^\s*encrypt\s*=\s*(\w+)", conf.lower())
+            gpt.prepare(self.disk_path(number), models.sector_bytes(spec["disk_model"]), os.path.join(spec["build"], "shoal.img"),
+                        choices[-1:] == ["on"])
         await self.node(number).power_on(spec)
         if len(self.genesis_given) >= self.settings["nodes"] and not os.path.exists(self.state_path):
             with open(self.state_path, "w") as stream:

@@ -1,4 +1,5 @@
 /* The cluster's key by hand: how it stands, changing it, giving it to this node. */
+#include <abi/encryption.h>
 #include <seal/primitives.h>
 
 #include "service_private.h"
@@ -103,10 +104,8 @@ static void show(struct request *r)
         answer_words(r, true, "this node has no key\n");
         return;
     }
-    for (uint32_t i = 0; i < NODE_KEY_BYTES; i++) {
-        hex[2 * i] = "0123456789abcdef"[key[i] >> 4];
-        hex[2 * i + 1] = "0123456789abcdef"[key[i] & 15];
-    }
+    for (uint32_t i = 0; i < NODE_KEY_BYTES; i++)
+        base_format(hex + 2 * i, 3, "%02x", key[i]);
     seal_wipe(key, sizeof(key));
     ANSWER(r, key, .refused = false, .text = service_rows, .text_length = 2 * NODE_KEY_BYTES);
     seal_wipe(service_rows, 2 * NODE_KEY_BYTES);
@@ -170,3 +169,19 @@ static void begin_derive_key(struct request *r)
 }
 
 const struct service_op service_derive_key_op = {.begin = begin_derive_key};
+
+static void begin_disk_keys(struct request *r)
+{
+    struct disk_keys keys;
+    DECODE(disk_keys, r)
+    if (!cluster.node) {
+        cluster_answer(r, E_NOT_DELIVERED, NULL);
+        return;
+    }
+    node_keys_for_disks(cluster.node, in.on_disks, &keys);
+    ANSWER(r, disk_keys, .keys = (const uint8_t *)&keys, .keys_length = sizeof(keys));
+    seal_wipe(&keys, sizeof(keys));
+    seal_wipe(cluster.answer_bytes, sizeof(keys));
+}
+
+const struct service_op service_disk_keys_op = {.begin = begin_disk_keys};

@@ -6,6 +6,7 @@
  * after a leak the key that the machine boots with may be known to others. */
 #include "../node_state.h"
 
+#include <abi/encryption.h>
 #include <seal/primitives.h>
 
 #define ASK_AGAIN_NS SECOND_NS
@@ -41,11 +42,7 @@ static const struct tables_cluster_key *decided(const struct node *n)
 
 /* Each record has a salt, so the key that seals it is used for nothing else; each key in it has a counter of its own.
  */
-static void record_key(const struct node *n, const uint8_t salt[32], uint8_t key_out[32])
-{
-    static const char purpose[] = "shoal kept keys";
-    seal_hkdf(salt, 32, n->keys.keeper, 32, purpose, sizeof(purpose) - 1, key_out, 32);
-}
+#define RECORD_PURPOSE "shoal kept keys"
 
 /* A machine that was saved and goes on twice must not seal two things with one. */
 void node_keys_salt(struct node *n, uint8_t salt[32])
@@ -76,7 +73,7 @@ static void make_record(struct node *n)
     memset(n->keys.record, 0, sizeof(n->keys.record));
     struct wire_writer w = wire_writer(n->keys.record, sizeof(n->keys.record));
     node_keys_salt(n, salt);
-    record_key(n, salt, with);
+    seal_derive(salt, n->keys.keeper, RECORD_PURPOSE, with);
     for (uint32_t i = 0; i < n->keys.count; i++)
         count += n->keys.held[i].kept;
     wire_put_u64(&w, n->keys.boot_id);
@@ -112,7 +109,7 @@ static void take_kept(struct node *n, struct wire_reader *r, const uint8_t salt[
     struct node_key kept[NODE_KEYS_MAX];
     uint8_t with[32];
     bool good = true;
-    record_key(n, salt, with);
+    seal_derive(salt, n->keys.keeper, RECORD_PURPOSE, with);
     for (uint32_t i = 0; good && i < count; i++)
         good = open_kept(n, r, with, i, &kept[i]);
     if (good && !boot_valid) {
@@ -264,7 +261,7 @@ static void drop_void(struct node *n)
 static bool keeps(struct node *n, uint64_t id)
 {
     const struct node_key *k = find(n, id);
-    return k && (!k->kept || !n->durable || n->keys.recorded);
+    return k && (!k->kept || !n->durable || n->keys.recorded) && (!n->keys.on_disks || n->keys.on_disks == id);
 }
 
 static bool lacks(struct node *n, const struct other *o)
@@ -447,6 +444,20 @@ bool node_keys_derive(struct node *n, uint64_t id, const char *purpose, uint8_t 
     if (k)
         seal_hkdf(salt, sizeof(salt) - 1, k->key, NODE_KEY_BYTES, purpose, strlen(purpose), key_out, NODE_KEY_BYTES);
     return k != NULL;
+}
+
+void node_keys_for_disks(struct node *n, uint64_t on_disks, struct disk_keys *out)
+{
+    static const uint8_t no_salt[32];
+    n->keys.on_disks = on_disks;
+    *out = (struct disk_keys){.count = n->keys.count, .boot.id = n->keys.boot_id};
+    out->valid_id = node_state(n) == CLUSTER_MEMBER ? decided(n)->id : 0;
+    seal_derive(no_salt, n->keys.keeper, "shoal disk key", out->boot.secret);
+    for (uint32_t i = 0; i < n->keys.count; i++) {
+        out->held[i] = (struct disk_key){.id = n->keys.held[i].id, .is_kept = n->keys.held[i].kept};
+        node_keys_keeper(n, n->keys.held[i].key, out->held[i].secret);
+        seal_derive(no_salt, out->held[i].secret, "shoal disk key", out->held[i].secret);
+    }
 }
 
 bool node_keys_newest(const struct node *n, uint8_t key_out[NODE_KEY_BYTES])

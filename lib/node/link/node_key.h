@@ -25,6 +25,7 @@ struct node_keys {
     uint8_t record[NODE_KEY_RECORD_BYTES];
     uint64_t records; /* made in this boot */
     bool record_due, recorded;
+    uint64_t on_disks; /* the newest key that opens the encrypted disks; 0: there are none */
     uint64_t deliver_due_ns, propose_due_ns;
     uint64_t told_ns; /* when others last said that this node's was dropped; 0: never */
     uint64_t lost_ns; /* leader: since when nobody who is there has the one that is to come; 0: somebody has */

@@ -6,6 +6,7 @@
 #include <seal/cipher.h>
 #include <stdio.h>
 #include <string.h>
+#include <xts/xts.h>
 #include <xxhash.h>
 
 #include "contest.h"
@@ -131,6 +132,51 @@ static void set_keys(enum seal_cipher ours, const EVP_CIPHER *theirs)
         errx(1, "OpenSSL cannot make a key");
 }
 
+__typeof__(xts_set_key) user_xts_set_key;
+__typeof__(xts_encrypt) user_xts_encrypt, user_xts_decrypt;
+static struct xts partition_key;
+static EVP_CIPHER_CTX *openssl_xts[2]; /* to decrypt, and to encrypt */
+
+static uint64_t xts_of_file_server(size_t bytes)
+{
+    user_xts_encrypt(&partition_key, 0, destination, bytes);
+    const uint64_t word = word_at(destination + bytes - sizeof word);
+    user_xts_decrypt(&partition_key, 0, destination, bytes);
+    return word;
+}
+
+static void run_openssl_xts(bool encrypts, size_t bytes)
+{
+    for (size_t at = 0; at < bytes; at += XTS_UNIT_BYTES) {
+        const uint64_t tweak[2] = {at / XTS_UNIT_BYTES};
+        int length;
+        EVP_CipherInit_ex(openssl_xts[encrypts], NULL, NULL, NULL, (const uint8_t *)tweak, encrypts);
+        EVP_CipherUpdate(openssl_xts[encrypts], destination + at, &length, destination + at, XTS_UNIT_BYTES);
+    }
+}
+
+static uint64_t xts_of_openssl(size_t bytes)
+{
+    run_openssl_xts(true, bytes);
+    const uint64_t word = word_at(destination + bytes - sizeof word);
+    run_openssl_xts(false, bytes);
+    return word;
+}
+
+static void measure_partition_cipher(void)
+{
+    user_xts_set_key(&partition_key, source, PARTITION_KEY_BYTES);
+    for (int encrypts = 0; encrypts <= 1; encrypts++) {
+        openssl_xts[encrypts] = EVP_CIPHER_CTX_new();
+        if (!openssl_xts[encrypts] || !EVP_CipherInit(openssl_xts[encrypts], EVP_aes_256_xts(), source, NULL, encrypts))
+            errx(1, "OpenSSL cannot make a key");
+    }
+    measure(&(struct contest){"AES-256-XTS, both ways", "OpenSSL", repeat, xts_of_file_server, xts_of_openssl, 1.2},
+            65536);
+    EVP_CIPHER_CTX_free(openssl_xts[0]);
+    EVP_CIPHER_CTX_free(openssl_xts[1]);
+}
+
 void measure_ciphers(void)
 {
     if (!__builtin_cpu_supports("avx2") || !__builtin_cpu_supports("aes") || !__builtin_cpu_supports("pclmul"))
@@ -147,6 +193,7 @@ void measure_ciphers(void)
     compare("ChaCha20-Poly1305, twice", tag_of_user, "OpenSSL", tag_of_openssl, NO_TARGET);
     compare("kernel ChaCha20-Poly1305, twice", tag_of_kernel, "OpenSSL", tag_of_openssl, NO_TARGET);
     EVP_CIPHER_CTX_free(openssl_key);
+    measure_partition_cipher();
 }
 
 static uint8_t packed[IMAGE_PACKED_BYTES_MAX];

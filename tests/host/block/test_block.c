@@ -671,6 +671,27 @@ static void test_nothing_meant_for_a_removed_disk_reaches_its_replacement(void)
 }
 
 /* The last test: nothing comes after that. */
+static void test_a_revoked_range_writes_nothing_after_a_later_flush(void)
+{
+    static struct request r;
+    const struct block_open_in whole = {.unit = 1, .sectors = 1000};
+    struct block_open_out old, new;
+    CHECK_EQUAL(handlers->open(&r, &whole, &old), E_OK);
+    caller_badge = old.range;
+    (void)ask(BLOCK_OP_WRITE, 5, 512);
+    CHECK_EQUAL(handlers->revoke(&(struct request){.badge = old.range}, &(struct block_revoke_in){1}, NULL), E_ACCESS);
+    CHECK_EQUAL(handlers->revoke(&r, &(struct block_revoke_in){1}, NULL), E_OK);
+    CHECK_EQUAL(answers[ask(BLOCK_OP_WRITE, 6, 512)], E_IO);
+    CHECK_EQUAL(handlers->open(&r, &whole, &new), E_OK);
+    caller_badge = new.range;
+    const handle_t flush = ask(BLOCK_OP_FLUSH, 0, 0);
+    CHECK_EQUAL(under_way(BLOCK_FLUSH), 0);
+    end_slot(slot_of(BLOCK_WRITE, 5), E_OK);
+    end_slot(slot_of(BLOCK_FLUSH, 0), E_OK);
+    CHECK_EQUAL(answers[flush], E_OK);
+    caller_badge = 0;
+}
+
 static void test_a_lost_device_fails_everything(void)
 {
     handle_t write = ask(BLOCK_OP_WRITE, 1, 512), flush = ask(BLOCK_OP_FLUSH, 0, 0), read = ask(BLOCK_OP_READ, 2, 512);
@@ -704,6 +725,7 @@ int main(void)
     RUN(test_the_queue_grows_with_memory);
     RUN(test_a_stalled_disk_does_not_hold_up_another);
     RUN(test_nothing_meant_for_a_removed_disk_reaches_its_replacement);
+    RUN(test_a_revoked_range_writes_nothing_after_a_later_flush);
     RUN(test_a_lost_device_fails_everything);
     return 0;
 }

@@ -103,6 +103,23 @@ static void test_what_was_written_is_read(void)
     CHECK(memcmp(read, data, sizeof data) == 0);
 }
 
+static void test_encryption_hides_the_text_and_costs_no_call(void)
+{
+    static uint8_t read[sizeof data];
+    uint32_t counts[2];
+    for (uint32_t encrypts = 0; encrypts <= 1; encrypts++) {
+        block_disk_set_key(data + SECTOR_BYTES - 32, encrypts ? 64 : 0);
+        calls = 0;
+        CHECK(disk.commit(disk.context, 0, data, SECTOR_BYTES) == E_OK &&
+              disk.commit(disk.context, PART, data, sizeof data) == E_OK);
+        counts[encrypts] = calls;
+        CHECK_EQUAL(memcmp(durable, data, 16) != 0 && memcmp(durable + 3 * PART, data + 2 * PART, 16) != 0, encrypts);
+        CHECK(disk.read(disk.context, PART, read, sizeof read) == E_OK && memcmp(read, data, sizeof data) == 0);
+        CHECK(disk.read(disk.context, 0, read, 4096) == E_OK && memcmp(read, data, SECTOR_BYTES) == 0);
+    }
+    CHECK_EQUAL(counts[1], counts[0]);
+}
+
 int main(void)
 {
     struct block_disk about;
@@ -111,5 +128,6 @@ int main(void)
     RUN(test_a_commit_of_any_length_is_durable);
     RUN(test_a_short_one_is_one_call);
     RUN(test_what_was_written_is_read);
+    RUN(test_encryption_hides_the_text_and_costs_no_call);
     return 0;
 }

@@ -120,6 +120,7 @@ void run_alone(const char *name, void (*test)(void))
 }
 
 UNREACHED(departure_run)
+UNREACHED(encrypt_run)
 UNREACHED(jobs_profile)
 UNREACHED(nothing_runs)
 UNREACHED(os_control)

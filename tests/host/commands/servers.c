@@ -54,6 +54,13 @@ err_t node_last_lines(handle_t service, uint64_t deadline, uint32_t node, uint64
     return service == node + 1 ? E_OK : E_NOT_FOUND;
 }
 
+/* As a node of an earlier release. */
+err_t node_encryption(handle_t service, uint64_t deadline, uint32_t first, void *rows_out, uint32_t rows_room,
+                      uint32_t *rows_length_out)
+{
+    return E_BAD_SYSCALL;
+}
+
 err_t node_disks(handle_t service, uint64_t deadline, uint32_t first, void *rows_out, uint32_t rows_room,
                  uint32_t *rows_length_out)
 {

@@ -1,66 +1,5 @@
 /* Recognising and partitioning disks, on a sparse disk in memory that can lose power after any sector. */
-#define _DEFAULT_SOURCE
-#include "volume.h"
-
-#include <sys/mman.h>
-#include <test/check.h>
-
-static uint8_t *image;
-static struct volume v;
-static uint32_t sector_bytes;
-static uint64_t sectors_written, power_fails_at;
-
-static void check_request(const struct medium *m, uint64_t offset, uint32_t bytes)
-{
-    CHECK((offset | bytes) % m->sector_bytes == 0 && bytes > 0 && bytes <= MEDIUM_IO_MAX && offset + bytes <= m->bytes);
-}
-
-err_t medium_read(const struct medium *m, uint64_t offset, void *to, uint32_t bytes)
-{
-    check_request(m, offset, bytes);
-    memcpy(to, image + offset, bytes);
-    return E_OK;
-}
-
-err_t medium_write(const struct medium *m, uint64_t offset, const void *from, uint32_t bytes)
-{
-    check_request(m, offset, bytes);
-    for (uint32_t done = 0; done < bytes; done += m->sector_bytes, sectors_written++) {
-        if (sectors_written == power_fails_at)
-            return E_IO;
-        memcpy(image + offset + done, (const uint8_t *)from + done, m->sector_bytes);
-    }
-    return E_OK;
-}
-
-err_t medium_flush(const struct medium *m)
-{
-    return E_OK;
-}
-
-void medium_random(void *to, uint32_t bytes)
-{
-    static int next;
-    memset(to, ++next, bytes);
-}
-
-static enum disk_content probe(void)
-{
-    volume_probe(&v);
-    return v.content;
-}
-
-static void new_disk(uint64_t bytes)
-{
-    if (image)
-        munmap(image, v.medium.bytes);
-    image = mmap(NULL, bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
-    CHECK(image != MAP_FAILED);
-    v.medium = (struct medium){.bytes = bytes, .sector_bytes = sector_bytes};
-    sectors_written = 0;
-    power_fails_at = UINT64_MAX;
-    CHECK_EQUAL(probe(), DISK_UNPARTITIONED);
-}
+#include "mock_medium.h"
 
 static void check_partitions(uint64_t log_mib, uint64_t data_mib)
 {
@@ -76,7 +15,7 @@ static void test_one_byte_anywhere_protects_the_disk(void)
     for (size_t i = 0; i < sizeof places / sizeof *places; i++) {
         new_disk(bytes);
         image[places[i]] = 1;
-        CHECK(probe() == DISK_FOREIGN || volume_claim(&v) == E_EXISTS);
+        CHECK(probe() == DISK_FOREIGN || volume_claim(&v, false) == E_EXISTS);
         CHECK_EQUAL(sectors_written, 0);
     }
 }
@@ -86,10 +25,10 @@ static void test_partitioning_resumes_after_a_power_cut(void)
     for (uint64_t cut = 0;; cut++) {
         new_disk(VOLUME_BYTES_MIN);
         power_fails_at = cut;
-        if (volume_claim(&v) == E_OK)
+        if (volume_claim(&v, false) == E_OK)
             return;
         power_fails_at = UINT64_MAX;
-        CHECK(probe() == DISK_UNPARTITIONED && volume_claim(&v) == E_OK);
+        CHECK(probe() == DISK_UNPARTITIONED && volume_claim(&v, false) == E_OK);
         check_partitions(3, 1);
     }
 }
@@ -100,7 +39,7 @@ static void test_a_large_disk_is_checked_in_the_background(void)
     for (uint8_t byte = 0; byte < 2; byte++) {
         new_disk(300 * MIB);
         image[hidden] = byte;
-        CHECK(volume_claim(&v) == E_OK && probe() == DISK_CHECKING);
+        CHECK(volume_claim(&v, false) == E_OK && probe() == DISK_CHECKING);
         while (v.content == DISK_CHECKING)
             volume_check_more(&v);
         check_partitions(162, byte ? 0 : 136);
@@ -112,11 +51,11 @@ static void test_erasing_and_the_backup_table(void)
 {
     new_disk(10 * MIB);
     memset(image, 0xa5, 10 * MIB);
-    CHECK(probe() == DISK_FOREIGN && volume_erase(&v, true) == E_OK);
+    CHECK(probe() == DISK_FOREIGN && volume_erase(&v, true, false) == E_OK);
     CHECK(image[MIB] == 0 && image[7 * MIB - 1] == 0 && image[7 * MIB] == 0);
     image[2 * sector_bytes + 33] ^= 1;
     check_partitions(6, 2);
-    CHECK_EQUAL(volume_erase(&v, false), E_OK);
+    CHECK_EQUAL(volume_erase(&v, false, false), E_OK);
     check_partitions(0, 8);
     memset(image, 0, 1024); /* as mkfs on the whole disk does; the backup stays behind */
     image[1080] = 0x53;
@@ -153,7 +92,7 @@ static void test_a_disk_that_was_reformatted_is_foreign(void)
     for (size_t n = 0; n < 2 * sizeof formats / sizeof *formats; n++) {
         new_disk(8 * MIB);
         if (n % 2) {
-            CHECK_EQUAL(volume_claim(&v), E_OK);
+            CHECK_EQUAL(volume_claim(&v, false), E_OK);
         } else {
             memcpy(image, "SHOALLOG", 9);
             memcpy(image + 65536, "SHOALLOG", 9);
@@ -161,7 +100,7 @@ static void test_a_disk_that_was_reformatted_is_foreign(void)
         memset(image, 0, formats[n / 2].zeroed);
         memcpy(image + formats[n / 2].offset, formats[n / 2].magic, formats[n / 2].bytes);
         CHECK(probe() == DISK_FOREIGN && v.gpt.partitions[DISK_ROLE_LOG].bytes == 0);
-        CHECK_EQUAL(volume_erase(&v, true), E_OK);
+        CHECK_EQUAL(volume_erase(&v, true, false), E_OK);
         check_partitions(4, 2);
     }
 }

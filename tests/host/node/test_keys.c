@@ -3,6 +3,7 @@
 
 #include "node_state.h"
 
+#include <abi/encryption.h>
 #include <seal/primitives.h>
 
 static void make_key(uint8_t byte, uint8_t key[NODE_KEY_BYTES])
@@ -233,6 +234,23 @@ static void test_absent_for_two(void)
     CHECK(!lab_all_members(4) && strstr(lab_status(2).waiting, "key enter"));
     CHECK_EQUAL(enter(2, 9), E_OK);
     CHECK(lab_until_members(7, 60000) && has_only(2, 9) && lab_status(2).waiting[0] == 0);
+    lab_stop();
+}
+
+static void test_a_change_waits_for_encrypted_disks(void)
+{
+    struct disk_keys before, during, after;
+    begin(125);
+    struct node *n = lab.machines[1].n;
+    node_keys_for_disks(n, 1, &before);
+    CHECK_EQUAL(step_of_change(2, TABLES_KEY_BEGIN, 9, false), E_OK);
+    CHECK(!until_all_have_only(4, 9));
+    node_keys_for_disks(n, id_of(1, 9), &during);
+    CHECK(during.count == 2 && during.valid_id == before.boot.id && during.held[1].is_kept);
+    CHECK(memcmp(&during.held[0], &before.boot, sizeof before.boot) == 0 && until_all_have_only(7, 9));
+    node_keys_for_disks(n, id_of(1, 9), &after);
+    CHECK(after.count == 1 && memcmp(&after.boot, &before.boot, sizeof before.boot) == 0);
+    CHECK(memcmp(after.held[0].secret, after.boot.secret, sizeof after.boot.secret) != 0);
     lab_stop();
 }
 
@@ -630,6 +648,7 @@ int main(void)
     RUN(test_absent);
     RUN(test_absent_for_two);
     RUN(test_entered_at_a_node_that_was_cut_off);
+    RUN(test_a_change_waits_for_encrypted_disks);
     RUN(test_back_in_time);
     RUN(test_cancelled);
     RUN(test_lost_with_its_node);

@@ -5,6 +5,7 @@
 #include <abi/scratch.h>
 
 #include <sys/mman.h>
+#include <xts/xts.h>
 
 #define SECTOR            512u
 #define GARBAGE_BYTES_MAX (4u << 20)
@@ -74,13 +75,32 @@ static err_t check_transfer(struct disk *disk, uint64_t offset, size_t bytes, bo
     return E_OK;
 }
 
+static void copy_encrypted(const struct slice *pieces, size_t count, uint8_t *image, uint64_t offset, bool writes)
+{
+    static uint8_t text[DISK_TRANSFER_BYTES];
+    static struct xts cipher;
+    const size_t bytes = slices_bytes(pieces, count);
+    if (!cipher.is_used)
+        xts_set_key(&cipher, (const uint8_t[PARTITION_KEY_BYTES]){1, 2, 3}, PARTITION_KEY_BYTES);
+    if (writes) {
+        slices_copy(pieces, count, image + offset, true);
+        xts_encrypt(&cipher, offset, image + offset, bytes);
+    } else {
+        xts_decrypt(&cipher, offset, memcpy(text, image + offset, bytes), bytes);
+        slices_copy(pieces, count, text, false);
+    }
+}
+
 err_t host_disk_transfer(struct fs *fs, uint32_t drive, uint64_t offset, const struct slice *pieces, size_t count,
                          bool writes)
 {
     struct disk *disk = disk_in(machine_of(fs->node), drive);
     const size_t bytes = slices_bytes(pieces, count);
     TRY(check_transfer(disk, offset, bytes, writes));
-    slices_copy(pieces, count, disk->cache + offset, writes);
+    if (world.encrypts)
+        copy_encrypted(pieces, count, disk->cache, offset, writes);
+    else
+        slices_copy(pieces, count, disk->cache + offset, writes);
     if (!writes) {
         disk->read_bytes += bytes;
         return E_OK;

@@ -3,19 +3,19 @@
 #   make sim-fs-sanitized                the same under ASan and UBSan
 #   make mutants-fs [ONLY=PART]          the simulator must find every mutant of tests/sim/fs/mutants
 FS_SIM := $(BUILD)/sim/fs
-FS_SIM_SOURCES := $(FS_CORE) lib/base/crc32c.c lib/base/format.c $(wildcard tests/sim/fs/*.c tests/sim/fs/oracles/*.c)
+FS_SIM_SOURCES := $(FS_CORE) lib/base/crc32c.c lib/base/format.c $(XTS_SOURCES) $(wildcard tests/sim/fs/*.c tests/sim/fs/oracles/*.c)
 FS_SIM_OBJECTS := $(FS_SIM_SOURCES:%.c=$(BUILD)/sim/%.o)
-FS_SIM_CFLAGS := $(FS_INCLUDE) -D_GNU_SOURCE -fno-strict-aliasing
+FS_SIM_CFLAGS := $(FS_INCLUDE) $(XTS_INCLUDE) -D_GNU_SOURCE -fno-strict-aliasing
 # The calls that the oracles observe: tests/sim/wrap.h.
 FS_SIM_LDFLAGS = -fuse-ld=lld $(shell sed -n 's/^PROBE(\(.*\));/-Wl,--wrap=\1/p' tests/sim/fs/oracles/*.c)
 HASHRING_SIM := $(BUILD)/sim/hashring
 $(FS_SIM_OBJECTS) $(BUILD)/sim/tests/sim/hashring/balance.o: SIM_CFLAGS += $(FS_SIM_CFLAGS)
 $(FS_SIM_OBJECTS): | $(THIRD)/xxhash/src.stamp
-$(FS_SIM): $(FS_SIM_OBJECTS) $(BUILD)/sim/tools/linear/linear.o
+$(FS_SIM): $(FS_SIM_OBJECTS) $(BUILD)/sim/tools/linear/linear.o $(BUILD)/host/bearssl.a
 	@$(CLANG) $(FS_SIM_LDFLAGS) $^ -lsqlite3 -o $@
 # The same under ASan and UBSan.
 FS_SANITIZED := $(BUILD)/sim/fs-sanitized
-$(FS_SANITIZED): $(FS_SIM_SOURCES:%.c=$(SANITIZED)/%.o) $(BUILD)/sim/tools/linear/linear.o
+$(FS_SANITIZED): $(FS_SIM_SOURCES:%.c=$(SANITIZED)/%.o) $(BUILD)/sim/tools/linear/linear.o $(BUILD)/host/bearssl.a
 	@$(CLANG) $(HOST_CFLAGS) $(FS_SIM_LDFLAGS) $^ -lsqlite3 -o $@
 $(HASHRING_SIM): $(BUILD)/sim/tests/sim/hashring/balance.o $(BUILD)/sim/lib/hashring/src/hashring.o
 	@$(CLANG) $^ -lm -o $@
@@ -34,6 +34,9 @@ SIM_TESTS += $(call fs_kept_seeds,faults,567 2258 2741 3254) $(call fs_kept_seed
   $(FS_SIM),--scenario,write-order,--seeds,5 $(FS_SIM),--scenario,unmirror-full-disk,--seeds,4
 SIM_TESTS += $(FS_SIM),--seeds,93 $(FS_FIXTURES:%=$(FS_SIM),--fixture,%) $(FS_SIM),--level,3,--fixture,$(firstword $(FS_FIXTURES)) \
   $(HASHRING_SIM),100
+FS_ENCRYPTED := faults mixed snapshot-cut discards scratch
+SIM_TESTS += $(foreach name,$(FS_ENCRYPTED),$(FS_SIM),--encrypt,--scenario,$(name),--seeds,2)
+LONG_TESTS_simulators += $(foreach name,$(FS_ENCRYPTED),$(FS_SIM),--encrypt,--scenario,$(name),--seed,3,--seeds,60)
 SIM_TESTS += $(FS_SIM),--scenario,shared-flocks,--seeds,2
 SIM_TESTS += $(FS_SIM),--scenario,lending,--seeds,8 $(FS_SANITIZED),--scenario,lending $(FS_SIM),--lend,--scenario,mixed,--seeds,10 \
   $(FS_SIM),--lend,--nodes,3,--seeds,10
@@ -62,6 +65,6 @@ sim-fs-sanitized: $(FS_SANITIZED)
 	@$(FS_SANITIZED) --seeds $(SEEDS) --seed $(SEED)
 mutants-fs: $(FS_SIM)
 	@$(PYTHON) tools/check/mutants.py --out $(BUILD)/mutants --compiler $(CLANG) --objects $(BUILD)/sim --only '$(ONLY)' \
-	  --flags '$(SIM_CFLAGS) $(FS_SIM_CFLAGS) $(FS_SIM_LDFLAGS) -lsqlite3' --sources '$(FS_SIM_SOURCES) tools/linear/linear.c' \
+	  --flags '$(SIM_CFLAGS) $(FS_SIM_CFLAGS) $(FS_SIM_LDFLAGS) $(abspath $(BUILD)/host/bearssl.a) -lsqlite3' --sources '$(FS_SIM_SOURCES) tools/linear/linear.c' \
 	  --copy user/lib/vfs --copy user/lib/layout --copy user/libos/include --patches tests/sim/fs/mutants --seeds 300 \
 	  --arguments='--numbers plain'

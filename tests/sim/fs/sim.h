@@ -127,6 +127,7 @@ struct world {
     uint32_t fresh_starts; /* how often the scenario has discarded all data */
     bool may_lose_data;    /* the scenario takes more than the replicas can survive, or changes registers itself */
     bool forges_permits;
+    bool encrypts;                     /* the disks */
     bool lends;                        /* programs try their grants first, as libc does */
     uint64_t lent_lookups, lent_reads; /* that have needed no server */
     bool has_full_lock_table, has_space_shares;

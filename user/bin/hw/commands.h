@@ -5,8 +5,9 @@
 
 int hw_run(bool json);
 int test_run(const char *host_name, bool json); /* NULL: the default host */
-/* Lists the disks, or initialises the one that is named. */
-int disk_run(const char *name, bool yes, bool data_only, bool json);
+int disk_list_run(bool json);
+int disk_init_run(const char *name, bool yes, bool data_only);
+int disk_erase_run(const char *name, bool yes, bool force);
 
 /* The devices as a table, or as the member `key` of `j` unless that is NULL. Returns an exit status. */
 struct json;

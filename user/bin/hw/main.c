@@ -14,6 +14,7 @@ static bool is_disk;
 static const char *usage_text(void)
 {
     return is_disk ? "usage: disk [list] [--json]\n       disk init [--yes] DISK|SERIAL\n"
+                     "       disk erase [--yes] [--force] DISK|SERIAL\n"
                    : "usage: hw [--json]\n       hw test [--json] [HOST]\n";
 }
 
@@ -43,18 +44,21 @@ static int hw_command(char **argv)
 
 static int disk_command(int argc, char **argv)
 {
-    bool json = false, yes = false, data_only = false;
+    bool json = false, yes = false, data_only = false, force = false;
     const struct cli_option disk_options[] = {CLI_FLAG("json", 0, &json), CLI_FLAG("yes", 0, &yes),
-                                              CLI_FLAG("data-only", 0, &data_only), CLI_END};
+                                              CLI_FLAG("data-only", 0, &data_only), CLI_FLAG("force", 0, &force),
+                                              CLI_END};
     struct cli_parser p = {.rules = CLI_DASH_OPERANDS, .max = 2}; /* a serial number can be any text */
     if (!cli_parse(&p, disk_options, argv + 1))
         return cli_usage(&p, usage_text());
     const char *verb = p.count ? p.operands[0] : "list";
-    if (strcmp(verb, "list") == 0 && p.count < 2 && !yes && !data_only)
-        return disk_run(NULL, false, false, json);
-    if (strcmp(verb, "init") != 0 || p.count != 2 || json)
+    if (strcmp(verb, "list") == 0 && p.count < 2 && !yes && !data_only && !force)
+        return disk_list_run(json);
+    const bool initialises = strcmp(verb, "init") == 0 && !force, erases = strcmp(verb, "erase") == 0 && !data_only;
+    if ((!initialises && !erases) || p.count != 2 || json)
         return cli_usage(&p, usage_text());
-    const int status = disk_run(p.operands[1], yes, data_only, false);
+    const int status =
+        erases ? disk_erase_run(p.operands[1], yes, force) : disk_init_run(p.operands[1], yes, data_only);
     if (status == 0)
         control_event_report_command(CONTROL_THIS_NODE, argc, argv);
     return status;

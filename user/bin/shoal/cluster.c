@@ -255,6 +255,8 @@ int nodes_run(int argc, char **argv)
     }
     if (strcmp(argv[1], "drain") == 0 || strcmp(argv[1], "remove") == 0)
         return departure_run(argc, argv);
+    if (strcmp(argv[1], "encrypt") == 0)
+        return encrypt_run(argc, argv);
     const bool renames = strcmp(argv[1], "rename") == 0;
     const int count = renames ? 2 : 1;
     if (!parse_words(argv + 2, NULL, CLI_DASH_OPERANDS, count, count) || strcmp(argv[1], "transfer") == 0)

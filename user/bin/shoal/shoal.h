@@ -60,7 +60,7 @@ bool show_refused_frames(const struct cluster_status *s, const char *heading);
 err_t node_processes(uint32_t node, handle_t *service);
 
 /* departure.c: `nodes drain` and `nodes remove`. */
-command_run departure_run;
+command_run departure_run, encrypt_run;
 
 /* events.c. An admin's command is noted before it runs, and recorded once: when it succeeds, or earlier if it has
  * changed the cluster and can still fail or be interrupted. */

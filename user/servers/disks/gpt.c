@@ -29,11 +29,14 @@ struct entry {
 };
 _Static_assert(sizeof(struct header) == HEADER_BYTES && sizeof(struct entry) == 128, "GPT layout");
 
-static const uint8_t types[DISK_ROLES][GUID_BYTES] = {
-    /* 53484f41-4c4c-4f47-9c3e-6b1d5a7f2e01 */
+/* 53484f41-4c4c-4f47-9c3e-6b1d5a7f2e01 and 53484f41-4c44-4154-9c3e-6b1d5a7f2e02 */
+static const uint8_t clear_types[DISK_ROLES][GUID_BYTES] = {
     {0x41, 0x4f, 0x48, 0x53, 0x4c, 0x4c, 0x47, 0x4f, 0x9c, 0x3e, 0x6b, 0x1d, 0x5a, 0x7f, 0x2e, 0x01},
-    /* 53484f41-4c44-4154-9c3e-6b1d5a7f2e02 */
     {0x41, 0x4f, 0x48, 0x53, 0x44, 0x4c, 0x54, 0x41, 0x9c, 0x3e, 0x6b, 0x1d, 0x5a, 0x7f, 0x2e, 0x02}};
+/* The same, but ending in 03 and 04. */
+static const uint8_t encrypted_types[DISK_ROLES][GUID_BYTES] = {
+    {0x41, 0x4f, 0x48, 0x53, 0x4c, 0x4c, 0x47, 0x4f, 0x9c, 0x3e, 0x6b, 0x1d, 0x5a, 0x7f, 0x2e, 0x03},
+    {0x41, 0x4f, 0x48, 0x53, 0x44, 0x4c, 0x54, 0x41, 0x9c, 0x3e, 0x6b, 0x1d, 0x5a, 0x7f, 0x2e, 0x04}};
 static const char *const names[DISK_ROLES] = {"shoal-log", "shoal-data"};
 
 static uint8_t sector[SECTOR_MAX];
@@ -82,35 +85,44 @@ static bool is_sound(const struct header *h, const struct entry *e)
 
 static void decode_entries(const struct medium *m, const struct header *h, struct gpt *gpt)
 {
-    uint32_t used = 0;
+    uint32_t used = 0, own = 0;
     for (const struct entry *e = entries; e < entries + h->entry_count; e++) {
         if (is_used(e))
             used++;
         for (uint32_t role = 0; role < DISK_ROLES; role++) {
-            if (gpt->partitions[role].bytes || memcmp(e->type, types[role], GUID_BYTES) != 0 || !is_sound(h, e))
+            const bool is_encrypted = memcmp(e->type, encrypted_types[role], GUID_BYTES) == 0;
+            const bool has_role = is_encrypted || memcmp(e->type, clear_types[role], GUID_BYTES) == 0;
+            if (gpt->partitions[role].bytes || !has_role || !is_sound(h, e))
                 continue;
+            own++;
+            gpt->is_encrypted[role] = is_encrypted;
             gpt->partitions[role] =
                 (struct extent){e->first * m->sector_bytes, (e->last - e->first + 1) * m->sector_bytes};
             gpt->data_pending = role == DISK_ROLE_LOG && (e->attributes & ATTRIBUTE_DATA_PENDING);
         }
     }
     gpt->data_pending = gpt->data_pending && used == 1;
+    gpt->has_others = used > own;
+}
+
+static uint32_t entry_sectors(const struct medium *m, const struct header *h)
+{
+    return (h->entry_count * h->entry_bytes + m->sector_bytes - 1) / m->sector_bytes;
+}
+
+static err_t read_entries(const struct medium *m, uint64_t lba, struct header *h)
+{
+    TRY(read_header(m, lba, h));
+    if (h->entries_lba + entry_sectors(m, h) > last_lba(m))
+        return E_NOT_FOUND;
+    TRY(medium_read(m, h->entries_lba * m->sector_bytes, entries, entry_sectors(m, h) * m->sector_bytes));
+    return checksum(entries, (size_t)h->entry_count * h->entry_bytes) == h->entries_crc ? E_OK : E_NOT_FOUND;
 }
 
 static err_t read_table(const struct medium *m, uint64_t lba, struct gpt *gpt)
 {
     struct header h;
-    err_t err = read_header(m, lba, &h);
-    if (err != E_OK)
-        return err;
-    uint32_t bytes = h.entry_count * h.entry_bytes, sectors = (bytes + m->sector_bytes - 1) / m->sector_bytes;
-    if (h.entries_lba + sectors > last_lba(m))
-        return E_NOT_FOUND;
-    err = medium_read(m, h.entries_lba * m->sector_bytes, entries, sectors * m->sector_bytes);
-    if (err != E_OK)
-        return err;
-    if (checksum(entries, bytes) != h.entries_crc)
-        return E_NOT_FOUND;
+    TRY(read_entries(m, lba, &h));
     decode_entries(m, &h, gpt);
     return E_OK;
 }
@@ -139,7 +151,7 @@ static void encode_entries(const struct medium *m, const struct gpt *gpt)
         const struct extent *p = &gpt->partitions[role];
         if (p->bytes == 0)
             continue;
-        memcpy(e->type, types[role], GUID_BYTES);
+        memcpy(e->type, gpt->is_encrypted[role] ? encrypted_types[role] : clear_types[role], GUID_BYTES);
         random_guid(e->guid);
         e->first = p->offset / m->sector_bytes;
         e->last = (p->offset + p->bytes) / m->sector_bytes - 1;
@@ -160,11 +172,13 @@ static err_t write_table(const struct medium *m, struct header h, bool primary)
 {
     h.own_lba = primary ? 1 : last_lba(m);
     h.other_lba = primary ? last_lba(m) : 1;
-    h.entries_lba = primary ? 2 : h.last_usable + 1;
+    h.entries_lba = primary ? 2 : last_lba(m) - entry_sectors(m, &h);
+    h.bytes = HEADER_BYTES;
+    h.crc = 0;
     h.crc = checksum(&h, sizeof h);
     memset(sector, 0, sizeof sector);
     memcpy(sector, &h, sizeof h);
-    TRY(medium_write(m, h.entries_lba * m->sector_bytes, entries, GPT_ENTRIES_BYTES));
+    TRY(medium_write(m, h.entries_lba * m->sector_bytes, entries, entry_sectors(m, &h) * m->sector_bytes));
     return commit_sector(m, h.own_lba);
 }
 
@@ -198,4 +212,22 @@ err_t gpt_write(const struct medium *m, const struct gpt *gpt)
     TRY(write_table(m, h, primary_first));
     TRY(write_table(m, h, !primary_first));
     return write_protective_mbr(m);
+}
+
+err_t gpt_retype(const struct medium *m, const struct gpt *gpt)
+{
+    struct header h;
+    const bool primary_first = read_entries(m, 1, &h) != E_OK; /* never overwrite the only valid table first */
+    if (primary_first)
+        TRY(read_entries(m, last_lba(m), &h));
+    if (2 + entry_sectors(m, &h) > h.first_usable || h.last_usable + entry_sectors(m, &h) >= last_lba(m))
+        return E_RANGE;
+    for (struct entry *e = entries; e < entries + h.entry_count; e++)
+        for (uint32_t role = 0; role < DISK_ROLES; role++)
+            if (gpt->is_encrypted[role] && e->first * m->sector_bytes == gpt->partitions[role].offset &&
+                memcmp(e->type, clear_types[role], GUID_BYTES) == 0)
+                memcpy(e->type, encrypted_types[role], GUID_BYTES);
+    h.entries_crc = checksum(entries, (size_t)h.entry_count * h.entry_bytes);
+    TRY(write_table(m, h, primary_first));
+    return write_table(m, h, !primary_first);
 }

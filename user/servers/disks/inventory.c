@@ -1,6 +1,7 @@
 /* Asks the supervisor for the block drivers, and each driver for its disks. */
 #include "inventory.h"
 
+#include <base/try.h>
 #include <idl/block.h>
 #include <idl/supervisor.h>
 #include <os/log.h>
@@ -171,4 +172,24 @@ void inventory_refresh(void)
     log_is_missing = (log_is_missing || had_log) && !has_log_disk();
     inventory.incomplete |= log_is_missing;
     postpone_probes();
+}
+
+err_t inventory_revoke(struct disk *disk)
+{
+    struct medium *m = &disk->volume.medium;
+    handle_t driver;
+    TRY(await_driver(disk->driver, &driver));
+    err_t err = E_GONE;
+    if (is_current(&disk->volume))
+        err = block_revoke(driver, os_deadline_ms(DRIVER_WAIT_MS), disk->unit);
+    if (err == E_OK) { /* through the same handle, since a restarted driver may number its disks differently */
+        os_handle_close(m->block);
+        m->block = HANDLE_NONE;
+        err = block_open(driver, os_deadline_ms(DRIVER_WAIT_MS), disk->unit, 0, m->bytes / BLOCK_SECTOR, &m->block);
+    }
+    os_handle_close(driver);
+    TRY(err);
+    (void)medium_flush(m); /* a disk whose cache fails must still lose its keys */
+    volume_probe(&disk->volume);
+    return E_OK;
 }

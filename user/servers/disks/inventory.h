@@ -11,6 +11,8 @@ struct disk {
     bool present;
     uint32_t stalls; /* probes in a row that got no answer */
     uint64_t probe_after;
+    const char *trouble;  /* with its encryption, as it was last logged */
+    bool has_failed_wipe; /* in its last step */
     char driver[32], serial[48], model[48];
 };
 
@@ -21,12 +23,17 @@ struct inventory {
 };
 extern struct inventory inventory;
 
+#define EACH_DISK(d) for (struct disk *d = inventory.disks; d < inventory.disks + inventory.count; d++)
+
 /* Waits for the drivers, and probes each disk that is new, was unreadable, or has a restarted driver. A stalled disk
  * counts as unreadable. It is probed ever more rarely, since that delays the others and may reset their controller. */
 void inventory_refresh(void);
 
 /* Probes a stalled disk now, for as long as that takes. */
 void inventory_await(struct disk *disk);
+
+/* Ends all access that the disk's users have, and returns once their writes have ended. The disk is probed anew. */
+err_t inventory_revoke(struct disk *disk);
 
 /* A block endpoint confined to a part of the disk. */
 err_t inventory_open(const struct disk *disk, struct extent extent, handle_t *block_out);

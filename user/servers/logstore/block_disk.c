@@ -4,6 +4,7 @@
 #include <os/memory.h>
 #include <os/service.h>
 #include <os/syscall.h>
+#include <xts/xts.h>
 
 #include <string.h>
 
@@ -14,6 +15,12 @@ static struct os_memory part;
 static uint32_t recovery_ms;
 static bool driver_ended;
 static uint32_t sector_bytes = SECTOR_BYTES;
+static struct xts cipher;
+
+void block_disk_set_key(const uint8_t *key, uint32_t bytes)
+{
+    xts_set_key(&cipher, key, bytes);
+}
 
 void block_disk_set_sector(uint32_t bytes)
 {
@@ -41,6 +48,7 @@ static err_t block_read_part(void *context, uint64_t offset, void *to, uint32_t 
         if (err != E_OK)
             return err;
         memcpy(out, part.at, now);
+        xts_decrypt(&cipher, offset, out, now);
         out += now;
         offset += now;
         bytes -= now;
@@ -54,6 +62,7 @@ static err_t block_write_all(void *context, uint64_t offset, const void *from, u
     while (bytes > 0) {
         uint32_t now = bytes < PART_BYTES ? bytes : PART_BYTES;
         memcpy(part.at, in, now);
+        xts_encrypt(&cipher, offset, part.at, now);
         err_t err =
             block_write(driver, os_deadline_ms(PATIENCE_MS + recovery_ms), offset / SECTOR_BYTES, part.handle, 0, now);
         if (err != E_OK)
@@ -83,6 +92,7 @@ static err_t block_commit_all(void *context, uint64_t offset, const void *from, 
     err_t err =
         whole > bytes ? noted(block_read(driver, deadline, offset / SECTOR_BYTES, part.handle, 0, whole)) : E_OK;
     memcpy(part.at, from, bytes);
+    xts_encrypt(&cipher, offset, part.at, bytes);
     return err == E_OK ? block_commit(driver, deadline, offset / SECTOR_BYTES, part.handle, 0, whole) : err;
 }
 

@@ -2,7 +2,7 @@
 #include "block_disk.h"
 #include "serve.h"
 
-#include <abi/hardware.h>
+#include <abi/encryption.h>
 #include <idl/disks.h>
 #include <os/log.h>
 #include <os/memory.h>
@@ -14,11 +14,13 @@
 #include <string.h>
 
 enum { DISKS_MAX = 8, SHARED_BYTES = sizeof(struct log_shared) + 2 * LOG_RING_BYTES };
+enum { RETRY_MS = 200 };
 enum { QUIET_MS = 5000 /* after so long without work the end of the log is noted in the superblock */ };
 
 static struct store store;
 static struct serve serve;
 static struct log_shared *shared;
+static bool is_locked;                  /* a log partition is encrypted under keys that this node lacks */
 static handle_t from_kernel, to_kernel; /* Notifications */
 
 /* What was seen of a disk whose driver ended meanwhile means nothing: the supervisor starts this process anew. */
@@ -31,19 +33,25 @@ static _Noreturn void begin_again(const char *name)
 /* E_IO: past the last, but some disk cannot be read. That is tried again, since its driver may just have restarted. */
 static err_t open_partition(uint32_t n, handle_t *block_out, uint32_t *sector_bytes_out)
 {
-    enum { TRIES = 5, RETRY_MS = 200 };
+    enum { TRIES = 5 };
     handle_t disks;
-    uint32_t never_woken = 0;
+    uint8_t key[PARTITION_KEY_BYTES];
+    uint32_t never_woken = 0, key_bytes = 0;
     err_t err = os_lookup("disks", DEADLINE_NEVER, &disks);
     if (err != E_OK)
         return err;
-    for (uint32_t tries = 1;; tries++) {
-        err = disks_open(disks, DEADLINE_NEVER, DISK_ROLE_LOG, n, block_out, sector_bytes_out);
-        if (err != E_IO || n > 0 || tries == TRIES)
+    for (uint32_t tries = 1;;) {
+        err = disks_open_log(disks, DEADLINE_NEVER, n, block_out, sector_bytes_out, key, sizeof key, &key_bytes);
+        if (err != E_AGAIN && (err != E_IO || n > 0 || tries++ == TRIES))
             break;
         os_futex_wait(&never_woken, 0, os_deadline_ms(RETRY_MS));
     }
     os_handle_close(disks);
+    if (err == E_OK)
+        block_disk_set_key(key, key_bytes);
+    is_locked |= err == E_ACCESS;
+    if (err == E_ACCESS)
+        return E_IO;
     if (err != E_OK && err != E_IO && err != E_NOT_FOUND)
         begin_again("the disks server");
     return err;
@@ -147,6 +155,8 @@ static const char *describe(enum log_state state)
                                         "disk = none: the log is in memory only"};
     if (state == LOG_DAMAGED && store.other_version)
         return "the log disk was made by another version of Shoal";
+    if (state == LOG_ABSENT && is_locked)
+        return "the log disk is encrypted under another key";
     if (state == LOG_ABSENT && store.failed)
         return "a disk that may be the log's cannot be read";
     return words[state];
@@ -164,6 +174,17 @@ static void report_cut_tail(void)
     if (store.tail_cut && !store.damaged)
         os_log_warning("logstore: the last write to the Raft log was interrupted or damaged, and was discarded");
     store.tail_cut = false;
+}
+
+/* The kernel goes without a log meanwhile, and asks nothing. It takes the log from the next incarnation, unless the
+ * node has joined a cluster by then. */
+static _Noreturn void await_unlocking(void)
+{
+    uint32_t never_woken = 0, sector_bytes;
+    for (handle_t block; open_partition(0, &block, &sector_bytes) != E_OK;)
+        os_futex_wait(&never_woken, 0, os_deadline_ms(RETRY_MS));
+    os_log("logstore: the log disk has been unlocked");
+    os_exit(1, 1);
 }
 
 static void work_for_ever(void)
@@ -206,6 +227,8 @@ _Noreturn void os_main(const struct startup *startup)
     report_state(state);
     if (err == E_NOT_SUPPORTED)
         wait_for_ever();
+    if (err == E_OK && state == LOG_ABSENT && is_locked)
+        await_unlocking();
     if (err == E_OK)
         work_for_ever();
     os_log_error("logstore: %s",

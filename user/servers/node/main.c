@@ -64,6 +64,8 @@ int main(void)
                                                 .last_lines = kept_handle_read,
                                                 .keep_lines = kept_handle_keep,
                                                 .disks = disk_health_handle_read,
+                                                .encryption = encryption_handle_rows,
+                                                .encrypt = encryption_handle_convert,
                                                 .stopped = shutdown_handle_stopped,
                                                 .all_stopped = shutdown_handle_all_stopped};
     static const struct service services[] = {NODE_SERVED_BY(&handlers)};
@@ -78,6 +80,8 @@ int main(void)
         err = offer(server.endpoint, NODE_OFFER, 0);
     if (!err)
         err = offer(server.endpoint, NODE_SERVERS_OFFER, BADGE_SERVER);
+    if (!err)
+        err = offer(server.endpoint, NODE_ADMINS_OFFER, BADGE_ADMIN);
     if (!err) {
         thread_start(shutdown_thread);
         thread_start(voters_thread);

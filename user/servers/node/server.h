@@ -4,6 +4,7 @@
  * minutes. */
 #pragma once
 
+#include <abi/encryption.h>
 #include <abi/node_set.h>
 #include <control/events.h>
 #include <control/node.h>
@@ -89,6 +90,12 @@ void disk_health_thread(void);
 void disk_health_refresh(void); /* soon; it does not block */
 err_t disk_health_handle_read(struct request *r, const struct node_disks_in *in, struct node_disks_out *out);
 
+/* encryption.c */
+#define BADGE_ADMIN 2u /* of callers that came through NODE_ADMINS_OFFER */
+err_t encryption_handle_rows(struct request *r, const struct node_encryption_in *in, struct node_encryption_out *out);
+err_t encryption_handle_convert(struct request *r, const struct node_encrypt_in *in, struct node_encrypt_out *out);
+void encryption_convert_log_disk(uint32_t own_node); /* if that was asked for; the last step of a shutdown */
+
 /* labels.c: blocks. Returns whether the configured labels are set. */
 bool labels_apply(const struct cluster_status *status);
 
@@ -117,6 +124,7 @@ void voters_thread(void);
 /* shutdown.c */
 #define LINGER_US 700000u /* for the other nodes to see that this one has stopped */
 void shutdown_thread(void);
+bool shutdown_has_begun(void);
 void shutdown_renew(void); /* the kernel's time limit */
 err_t shutdown_handle_all_stopped(struct request *r, const struct node_all_stopped_in *in,
                                   struct node_all_stopped_out *out);

@@ -57,6 +57,11 @@ static uint32_t latest_request(void)
     return how;
 }
 
+bool shutdown_has_begun(void)
+{
+    return leaving;
+}
+
 void shutdown_renew(void)
 {
     (void)latest_request();
@@ -187,5 +192,6 @@ void shutdown_thread(void)
         barrier_await(status.node, deadline);
     else if (status.role == ROLE_LEADER)
         hand_over(status.node);
+    encryption_convert_log_disk(status.node);
     os_control(os_startup_handle(STARTUP_SYSTEM), OP_SYSTEM_POWER, latest_request() == CLUSTER_POWER_REBOOT, 0, 0, 0);
 }

@@ -1,6 +1,7 @@
 #include "policy.h"
 
 #include <abi/cluster.h>
+#include <abi/encryption.h>
 #include <abi/node.h>
 #include <abi/roles.h>
 
@@ -16,6 +17,7 @@ const struct name_rule policy_name_rules[] = {
     {NAME_SPACE_KEYS, .name = ".shoal/jobs/", .accounts_only = true},
 
     {NAME_SPACE_OFFERS, .name = SERVERS_OFFER_PREFIX, .exempt_classes = CLUSTER_MAY_SERVE},
+    {NAME_SPACE_OFFERS, .name = NODE_ADMINS_OFFER, .exact = true, .exempt_classes = CLUSTER_MAY_ADMIN},
 
     /* An account must log in, since the other endpoints for users act as the user role. */
     {NAME_SPACE_OFFERS, .name = "process", .exact = true, .accounts_only = true, .substitute = LOGIN_SERVICE},

@@ -87,4 +87,5 @@
 #define LEVEL_PLACEMENTS      9u /* an inode tells where a joint commit has put each append */
 #define LEVEL_MEMBERS         9u /* the tasks of a job on several nodes are saved together */
 #define LEVEL_WIDER_TABLES    9u /* an account that is alone gets as much of the tables as it did before shares */
+#define LEVEL_ENCRYPTION      9u /* `nodes encrypt` may convert disks, and every node reserves NODE_ADMINS_OFFER */
 #define LEVEL_PROXY_MARKS     9u /* a file server can raise the mark of another node's store */

@@ -181,6 +181,9 @@ uint64_t node_keys_now(const struct node *n); /* id of the one to be changed; 0:
 err_t node_keys_enter(struct node *n, const uint8_t key[NODE_KEY_BYTES]);
 /* Derives a key for a user-space service. False if this node has no valid key with that id. */
 bool node_keys_derive(struct node *n, uint64_t id, const char *purpose, uint8_t key_out[NODE_KEY_BYTES]);
+/* As cluster.disk_keys. */
+struct disk_keys;
+void node_keys_for_disks(struct node *n, uint64_t on_disks, struct disk_keys *out);
 bool node_keys_newest(const struct node *n, uint8_t key_out[NODE_KEY_BYTES]); /* false: there is none */
 /* The operation that drops the old key now. False: fewer than half of the voters have the new one. */
 bool node_keys_drop_now(struct node *n, struct tables_op *op_out);

@@ -1,4 +1,4 @@
-/* What the steps of an upgrade share: surveys, roles, and the wait for redundancy. */
+/* What `upgrade` and `nodes encrypt` share: surveys, roles, and the wait for redundancy. */
 #include "rollout.h"
 #include "../shoal.h"
 
@@ -7,7 +7,10 @@
 #include <control/storage.h>
 #include <idl/cluster.h>
 #include <os/log.h>
+#include <shoal/lock.h>
+#include <signal.h>
 #include <stdio.h>
+#include <string.h>
 #include <unistd.h>
 
 #define POLL_US    250000
@@ -120,11 +123,11 @@ static void renew_drain_notice(void)
     sched_node_ranges_write(&drained, list);
     notice[0] = 0;
     if (count == 1)
-        snprintf(notice, sizeof *drain_notices, "upgrade: node %.4s stays drained; run `nodes undrain %.4s`\n", list,
-                 list);
+        snprintf(notice, sizeof *drain_notices, "%s: node %.4s stays drained; run `nodes undrain %.4s`\n",
+                 command_name(), list, list);
     else if (count)
-        snprintf(notice, sizeof *drain_notices, "upgrade: %u nodes stay drained; run `nodes undrain %s`\n", count,
-                 list);
+        snprintf(notice, sizeof *drain_notices, "%s: %u nodes stay drained; run `nodes undrain %s`\n", command_name(),
+                 count, list);
     current_notice = !current_notice;
 }
 
@@ -134,6 +137,38 @@ void rollout_tell_drained(void)
     if (notice[0])
         os_log_warning("%.*s", (int)strlen(notice) - 1, notice); /* the terminal may have gone */
     (void)write(STDERR_FILENO, notice, strlen(notice));
+}
+
+static void interrupted(int number)
+{
+    rollout_tell_drained();
+    _exit(128 + number);
+}
+
+/* The lock ends with this process. With --force there may be no quorum to keep it alive. */
+static int exclude_others(const struct rollout *r)
+{
+    static struct shoal_hold hold;
+    if (r->force)
+        return 0;
+    err_t err = shoal_lock(shoal_cluster(), shoal_in_ms(ROLLOUT_SETTLE_MS), ".shoal/upgrade",
+                           &(struct shoal_lock_options){.try_only = true}, &hold);
+    if (!err)
+        return 0;
+    return fail("%s", err == E_BUSY ? "another upgrade is running, or `nodes encrypt`" : words_for(err));
+}
+
+int rollout_begin(struct rollout *r)
+{
+    struct cluster_status status;
+    if (!cluster_status_read(&status) || !status.node)
+        return fail("%s", words_for(E_NOT_DELIVERED));
+    r->self = status.node;
+    signal(SIGINT, interrupted);
+    signal(SIGTERM, interrupted);
+    if (signal(SIGHUP, interrupted) == SIG_IGN) /* under nohup */
+        signal(SIGHUP, SIG_IGN);
+    return exclude_others(r);
 }
 
 int rollout_drain(uint32_t node)
@@ -154,6 +189,26 @@ int rollout_restore_role(uint32_t node, uint32_t role)
     node_set_remove(&drained, node);
     renew_drain_notice();
     return 0;
+}
+
+/* ---- reboots ---- */
+
+static struct cluster_node row_of(const struct survey *s, uint32_t node)
+{
+    const struct cluster_node *n = control_nodes_find(s->nodes, node);
+    return n ? *n : (struct cluster_node){.node = node};
+}
+
+int rollout_await_rejoin(struct rollout *r, uint32_t node, uint64_t deadline)
+{
+    const struct cluster_node before = row_of(&r->survey, node);
+    while (rollout_keep_waiting(deadline)) {
+        survey_take(&r->survey);
+        const struct cluster_node now = row_of(&r->survey, node);
+        if (memcmp(now.boot_id, before.boot_id, sizeof now.boot_id) != 0 && survey_is_ready(&r->survey, node))
+            return 0;
+    }
+    return fail("node %u did not rejoin within %llu s; check its console", node, (unsigned long long)r->wait_s);
 }
 
 /* ---- redundancy ---- */
@@ -240,8 +295,11 @@ static int await_data(const struct rollout *r, uint32_t node)
             printf("node %u: waiting for /data to become healthy\n", node);
         if (health == FS_REPAIRING)
             deadline = shoal_in_ms(limit_ms);
-        if (!rollout_keep_waiting(deadline))
-            return r->force ? 0 : fail("/data is not healthy; see `fs status`, or use --force");
+        if (rollout_keep_waiting(deadline))
+            continue;
+        if (r->force)
+            return 0;
+        return fail("/data is not healthy; see `fs status`%s", r->can_force ? ", or use --force" : "");
     }
     return 0;
 }

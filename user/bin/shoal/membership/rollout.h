@@ -13,6 +13,7 @@
 #include <control/cluster.h>
 
 #define ROLLOUT_SETTLE_MS 10000
+#define ROLLOUT_WAIT_S    600
 
 /* What this node knows of the others at one moment. */
 struct survey {
@@ -23,13 +24,16 @@ struct survey {
 };
 
 struct rollout {
-    bool force;
+    bool can_force, force;  /* the command has --force; it was given */
     uint64_t wait_s, batch; /* batch: the most nodes that are out of service at once */
     uint32_t self, voters;  /* voters: at the start */
     uint32_t done, total;
     struct node_set pending, skipped;
     struct survey survey;
 };
+
+/* Sets `self`, and excludes other rollouts. A signal then ends the command through rollout_tell_drained(). */
+int rollout_begin(struct rollout *r);
 
 void survey_take(struct survey *s);
 bool survey_is_ready(const struct survey *s, uint32_t node);
@@ -42,6 +46,9 @@ struct node_set rollout_essential(const struct rollout *r);
 struct node_set rollout_first_of(const struct rollout *r, const struct node_set *nodes);
 /* Waits as rule 2 says, and leaves a fresh survey. The messages name `node`. */
 int rollout_await_redundancy(struct rollout *r, uint32_t node);
+
+/* Until the node is ready, in another boot than the survey has. */
+int rollout_await_rejoin(struct rollout *r, uint32_t node, uint64_t deadline);
 
 /* From the request on, and until its role is restored, rollout_tell_drained() names the node. */
 int rollout_drain(uint32_t node);

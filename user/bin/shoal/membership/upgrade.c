@@ -8,8 +8,6 @@
 #include <control/power.h>
 #include <control/storage.h>
 #include <idl/cluster.h>
-#include <shoal/lock.h>
-#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -46,23 +44,6 @@ static int reboot_node(const struct rollout *u, uint32_t node, uint64_t *rejoin_
     return err && err != E_NOT_SUPPORTED ? fail("node %u: cannot reboot it: %s", node, words_for(err)) : 0;
 }
 
-static struct cluster_node row_of(const struct survey *s, uint32_t node)
-{
-    const struct cluster_node *n = control_nodes_find(s->nodes, node);
-    return n ? *n : (struct cluster_node){.node = node};
-}
-
-static int await_rejoin(struct rollout *u, struct cluster_node before, uint64_t deadline)
-{
-    while (rollout_keep_waiting(deadline)) {
-        survey_take(&u->survey);
-        struct cluster_node now = row_of(&u->survey, before.node);
-        if (memcmp(now.boot_id, before.boot_id, sizeof now.boot_id) != 0 && survey_is_ready(&u->survey, before.node))
-            return 0;
-    }
-    return fail("node %u did not rejoin within %llu s; check its console", before.node, (unsigned long long)u->wait_s);
-}
-
 /* Returns 1 if there are any. */
 static int tell_skipped(const struct rollout *u)
 {
@@ -92,8 +73,7 @@ static int upgrade_node(struct rollout *u, uint32_t node)
         printf("node %u: this is the last node. Run `upgrade status` when it is back\n", node);
         return rollout_restore_role(node, role) || reboot_node(u, node, &deadline);
     }
-    if (reboot_node(u, node, &deadline) || await_rejoin(u, row_of(s, node), deadline) ||
-        rollout_restore_role(node, role))
+    if (reboot_node(u, node, &deadline) || rollout_await_rejoin(u, node, deadline) || rollout_restore_role(node, role))
         return 1;
     printf("node %u: runs %s\n", node, version_text(control_versions_find(&s->versions, node)));
     return 0;
@@ -153,25 +133,6 @@ static int check_health(struct rollout *u)
     return node_set_is_empty(&u->pending) ? fail("cannot read the versions of the nodes; see `status`") : 0;
 }
 
-/* The lock ends with this process. With --force there may be no quorum to keep it alive. */
-static int exclude_other_upgrades(const struct rollout *u)
-{
-    static struct shoal_hold hold;
-    if (u->force)
-        return 0;
-    err_t err = shoal_lock(shoal_cluster(), shoal_in_ms(ROLLOUT_SETTLE_MS), ".shoal/upgrade",
-                           &(struct shoal_lock_options){.try_only = true}, &hold);
-    if (!err)
-        return 0;
-    return fail("%s", err == E_BUSY ? "another upgrade is running" : words_for(err));
-}
-
-static void interrupted(int number)
-{
-    rollout_tell_drained();
-    _exit(128 + number);
-}
-
 /* The order begins above this node, so this node comes last. 0: none is pending. */
 static uint32_t next_node(const struct rollout *u)
 {
@@ -209,16 +170,8 @@ static void tell_pending(const struct rollout *u)
 
 static int upgrade_all(struct rollout *u)
 {
-    struct cluster_status status;
-    if (!cluster_status_read(&status) || !status.node)
-        return fail("%s", words_for(E_NOT_DELIVERED));
-    u->self = status.node;
-    if (exclude_other_upgrades(u) || check_health(u))
+    if (rollout_begin(u) || check_health(u))
         return 1;
-    signal(SIGINT, interrupted);
-    signal(SIGTERM, interrupted);
-    if (signal(SIGHUP, interrupted) == SIG_IGN) /* under nohup */
-        signal(SIGHUP, SIG_IGN);
     const bool includes_self = node_set_has(&u->pending, u->self);
     if (upgrade_pending(u)) {
         rollout_tell_drained();
@@ -282,7 +235,7 @@ static int finalize_and_warn(void)
 
 int upgrade_run(int argc, char **argv)
 {
-    struct rollout u = {.wait_s = 600};
+    struct rollout u = {.can_force = true, .wait_s = ROLLOUT_WAIT_S};
     if (!cluster_handle())
         return 1;
     if (argc > 1 && strcmp(argv[1], "status") == 0) {

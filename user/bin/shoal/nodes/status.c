@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "encryption.h"
 #include "node_view.h"
 #include "protection.h"
 
@@ -196,6 +197,7 @@ static int show_json(const struct node_view *view)
     json_bool(&j, "dma_protected", view->system.dma_protected);
     json_bool(&j, "entropy", view->system.has_entropy);
     protection_show(view, &j);
+    encryption_show(view, &j);
     if (view->has_cluster)
         control_status_json(&j, "cluster", &view->cluster);
     show_obstacles(view, &j);
@@ -217,6 +219,7 @@ int status_run(int argc, char **argv)
         return show_json(&view);
     show_machine(&view);
     show_cluster(&view);
+    encryption_show(&view, NULL);
     const char *warning = control_storage_warning();
     if (warning)
         printf("WARNING     %s\n", warning);

@@ -1,6 +1,7 @@
 #include "../private.h"
 
 #include <control/disk_health.h>
+#include <control/encryption.h>
 #include <control/node.h>
 
 enum { ANSWER_MS = 1000 };
@@ -8,6 +9,8 @@ enum { ANSWER_MS = 1000 };
 struct node_disks {
     uint32_t node, count;
     struct disk_health *rows;
+    uint8_t encryption[NODE_DISKS_MAX]; /* enum partition_state */
+    uint32_t encryption_count;
 };
 
 const char *control_disk_health_text(const struct disk_health *health)
@@ -31,16 +34,21 @@ void control_disk_health_json(struct json *j, const struct disk_health *health)
     }
 }
 
-static void write_disk(struct json *j, uint32_t node, uint32_t index, const struct disk_health *health)
+static void write_disk(struct json *j, const struct node_disks *d, uint32_t index)
 {
+    const struct disk_health *health = &d->rows[index];
     char name[16];
     snprintf(name, sizeof name, "disk%u", index);
     json_object(j, NULL);
-    json_uint(j, "node", node);
+    json_uint(j, "node", d->node);
     json_string(j, "name", name);
     JSON_FIELD(j, "serial", health->serial);
     JSON_FIELD(j, "model", health->model);
     control_disk_health_json(j, health);
+    if (index < d->encryption_count)
+        json_string(j, "encryption", control_encryption_text(d->encryption[index]));
+    else
+        json_null(j, "encryption");
     json_end(j);
 }
 
@@ -52,6 +60,18 @@ static err_t keep_disks(struct node_disks *d, const struct disk_health *page, ui
     memcpy(rows + d->count, page, count * sizeof *rows);
     d->rows = rows;
     d->count += count;
+    return E_OK;
+}
+
+static err_t read_encryption(const struct control *c, struct node_disks *d)
+{
+    struct control_encryption *read = malloc(sizeof *read);
+    if (!read)
+        return E_NO_MEMORY;
+    if (control_encryption_read(c, d->node, read) == E_OK)
+        for (; d->encryption_count < read->count; d->encryption_count++)
+            d->encryption[d->encryption_count] = (uint8_t)control_encryption_state(&read->disks[d->encryption_count]);
+    free(read);
     return E_OK;
 }
 
@@ -68,13 +88,15 @@ static err_t read_disks(const struct control *c, struct node_disks *d)
             err = keep_disks(d, page, bytes / sizeof *page);
     }
     os_handle_close(server);
-    return err;
+    if (err || !d->count)
+        return err;
+    return read_encryption(c, d);
 }
 
 static void write_disks(struct json *j, const struct node_disks *d)
 {
     for (uint32_t index = 0; index < d->count; index++)
-        write_disk(j, d->node, index, &d->rows[index]);
+        write_disk(j, d, index);
 }
 
 err_t control_node_disks_write(struct control *c, struct json *j, uint32_t node)

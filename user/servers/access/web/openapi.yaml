@@ -511,6 +511,7 @@ components:
         wear_percent: {type: integer, nullable: true}
         media_errors: {type: integer, nullable: true}
         power_on_hours: {type: integer, nullable: true}
+        encryption: {type: string, nullable: true, enum: [none, clear, encrypted, locked, wiping, keyless, erased, damaged, null]}
     Space:
       type: object
       required: [user, role, bytes, files]

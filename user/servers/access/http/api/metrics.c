@@ -415,9 +415,21 @@ static void write_disk_figure(struct page *p, yyjson_val *disks, const char *fie
             write_disk_sample(p, disk, number_of(disk, field) * scale);
 }
 
+static void write_encryption(struct page *p, yyjson_val *disks)
+{
+    family(p, "disk_encryption_info", "How a disk's partitions are encrypted.");
+    yyjson_arr_iter each = yyjson_arr_iter_with(disks);
+    for (yyjson_val *disk = yyjson_arr_iter_next(&each); disk; disk = yyjson_arr_iter_next(&each)) {
+        const char *state = text_of(disk, "encryption");
+        if (state[0] && strcmp(state, "none") != 0)
+            SAMPLE(p, 1, "disk", text_of(disk, "name"), "serial", text_of(disk, "serial"), "state", state);
+    }
+}
+
 static void write_disks(struct page *p, yyjson_val *disks)
 {
     unsigned warning = 0;
+    write_encryption(p, disks);
     family(p, "disk_warning", "Whether a disk warns about its health.");
     yyjson_arr_iter each = yyjson_arr_iter_with(disks);
     for (yyjson_val *disk = yyjson_arr_iter_next(&each); disk; disk = yyjson_arr_iter_next(&each)) {

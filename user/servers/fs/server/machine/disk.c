@@ -9,6 +9,7 @@
 #include <idl/disks.h>
 #include <os/memory.h>
 #include <os/setting.h>
+#include <xts/xts.h>
 
 /* A driver gives up on a request after about 90 s, and this one may first wait for another. */
 #define DISK_DEADLINE os_deadline_ms(200000 + 2ull * __atomic_load_n(&recovery_ms, __ATOMIC_RELAXED))
@@ -19,6 +20,7 @@ struct disk {
     char name[FS_DISK_NAME_BYTES];
     uint32_t index; /* in the list, when it was last seen */
     handle_t partition;
+    struct xts cipher;
     struct array idle[2]; /* struct os_memory, for transfers: those that can be lent, and larger ones */
 };
 
@@ -112,7 +114,12 @@ static err_t open_partition(handle_t server, uint32_t drive, uint64_t *bytes)
     d->partition = HANDLE_NONE;
     TRY(list_disks(server, is_seen));
     const uint32_t index = d->index;
-    TRY(is_seen[drive] ? UNLOCKED(disks_open_data(server, DISK_DEADLINE, index, &d->partition)) : E_IO);
+    uint8_t key[PARTITION_KEY_BYTES];
+    uint32_t key_bytes;
+    if (!is_seen[drive])
+        return E_IO;
+    TRY(UNLOCKED(disks_open_store(server, DISK_DEADLINE, index, &d->partition, key, sizeof key, &key_bytes)));
+    xts_set_key(&d->cipher, key, key_bytes);
     TRY(UNLOCKED(block_info(d->partition, DISK_DEADLINE, bytes, NULL, NULL)));
     *bytes *= SECTOR;
     uint32_t extra_ms;
@@ -144,18 +151,23 @@ err_t host_disk_open(struct fs *fs, uint32_t drive, uint64_t *bytes, bool *in_me
 }
 
 /* Without the lock. Lending is cheaper than passing a handle. */
-static err_t transfer_through(handle_t partition, struct os_memory through, uint64_t sector, const struct slice *pieces,
-                              size_t count, bool writes)
+static err_t transfer_through(const struct disk *d, struct os_memory through, uint64_t offset,
+                              const struct slice *pieces, size_t count, bool writes)
 {
     const uint32_t bytes = (uint32_t)slices_bytes(pieces, count);
-    if (writes)
+    const uint64_t sector = offset / SECTOR;
+    if (writes) {
         slices_copy(pieces, count, through.at, true);
+        xts_encrypt(&d->cipher, offset, through.at, bytes);
+    }
     if (bytes > IPC_LENT_MAX)
-        TRY(block_transfer(partition, DISK_DEADLINE, sector, bytes, writes, through.handle));
+        TRY(block_transfer(d->partition, DISK_DEADLINE, sector, bytes, writes, through.handle));
     else
-        TRY((writes ? block_write : block_read)(partition, DISK_DEADLINE, sector, through.handle, 0, bytes));
-    if (!writes)
+        TRY((writes ? block_write : block_read)(d->partition, DISK_DEADLINE, sector, through.handle, 0, bytes));
+    if (!writes) {
+        xts_decrypt(&d->cipher, offset, through.at, bytes);
         slices_copy(pieces, count, through.at, false);
+    }
     return E_OK;
 }
 
@@ -177,8 +189,7 @@ err_t host_disk_transfer(struct fs *fs, uint32_t drive, uint64_t offset, const s
     } else {
         TRY(os_memory_create(bytes > IPC_LENT_MAX ? DISK_TRANSFER_BYTES : IPC_LENT_MAX, 0, &through));
     }
-    const err_t err =
-        UNLOCKED(transfer_through(disks[drive].partition, through, offset / SECTOR, pieces, count, writes));
+    const err_t err = UNLOCKED(transfer_through(&disks[drive], through, offset, pieces, count, writes));
     if (err) /* the driver may still use it */
         os_memory_destroy(&through);
     else

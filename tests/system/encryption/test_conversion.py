@@ -1,0 +1,82 @@
+"""`nodes encrypt` on a cluster that is in use."""
+import json
+import re
+
+from further_disks import attach
+from limits import HANG_S
+from secrets_on_disks import MARKERS, check_markers, image_of, markers_in, run, store_markers, wait_whole
+
+CONVERSION_S = 12 * HANG_S
+WRITER = "n=0; until test -f /data/stop; do n=$((n+1)); echo $n >/data/w.$n && echo $n >>/data/done; sleep 0.3; done"
+
+
+def states(cluster, node):
+    return list(json.loads(run(cluster, node, "status --json")).get("encryption", {}).values())
+
+
+def wait_encrypted(cluster, node, disks=1):
+    def is_encrypted():
+        result = cluster.exec(2, f"status --json {node}", limit=HANG_S)
+        return result.status == 0 and list(json.loads(result.text).get("encryption", {}).values()) == ["encrypted"] * disks
+    cluster.wait_until(is_encrypted, f"node {node} is encrypted", 2 * HANG_S, pause_s=1)
+    cluster.wait_shell(node, HANG_S)
+
+
+def test_three_nodes_are_converted_under_writes(start, tmp_path):
+    cluster = start(nodes=3, disk_size=64 << 20, node_settings={"2": {"extra": attach(tmp_path, "second", 64 << 20)}})
+    cluster.wait_quorum((1, 2, 3), HANG_S)
+    store_markers(cluster)
+    run(cluster, 2, "disk init --yes second")
+    wait_whole(cluster, stores=4)
+    assert markers_in(image_of(cluster, 1)) == MARKERS
+    assert len(re.findall("is in the clear", run(cluster, 1, "nodes encrypt --dry-run"))) == 4
+    assert "not encrypted" in cluster.exec(2, "disk erase --yes --force second", limit=HANG_S).text
+    assert cluster.exec(1, "allow status read write locks nodes -- nodes encrypt 2", limit=HANG_S).status == 1
+    assert states(cluster, 2) == ["clear", "clear"]
+
+    run(cluster, 1, f"run --job --name writer --restart always sh -c '{WRITER}'")
+    said = run(cluster, 1, "nodes encrypt", limit=CONVERSION_S)
+    assert re.findall(r"node (\d): disk\d is encrypted", said) == ["2", "2", "3"] and "this is the last disk" in said
+    wait_encrypted(cluster, 1)
+    wait_whole(cluster, stores=4)
+    run(cluster, 2, "touch /data/stop; for n in $(cat /data/done); do test $(cat /data/w.$n) -eq $n || exit 1; done; fs check")
+    check_markers(cluster, 1)
+    assert "No disk is in the clear." in run(cluster, 3, "nodes encrypt") and "drained" not in run(cluster, 1, "nodes")
+    assert [markers_in(image_of(cluster, node)) for node in (1, 2, 3)] == [[]] * 3
+    assert markers_in((tmp_path / "second").read_bytes()) == []
+
+
+def test_a_conversion_waits_for_an_absent_voter_and_survives_a_power_cut(start):
+    cluster = start(nodes=3, disk_size=512 << 20)
+    cluster.wait_quorum((1, 2, 3), HANG_S)
+    store_markers(cluster)
+    wait_whole(cluster)
+    cluster.kill(3)
+    refused = cluster.exec(1, "nodes encrypt --wait 1 2", limit=3 * HANG_S)
+    assert refused.status == 1 and states(cluster, 2) == ["clear"], refused
+    cluster.restart(3)
+    wait_whole(cluster)
+
+    run(cluster, 1, "run --job --name convert --node 1 nodes encrypt 2")
+    cluster.wait_until(lambda: image_of(cluster, 2)[1 << 20:][:8] == b"SHOALKEY", "the conversion has begun", 2 * HANG_S)
+    cluster.restart(2)
+    run(cluster, 1, "job wait convert", limit=CONVERSION_S)
+    wait_whole(cluster)
+    check_markers(cluster, 2)
+    assert markers_in(image_of(cluster, 2)) == []
+
+
+def test_a_node_keeps_a_log_that_has_its_only_valid_key(start):
+    cluster = start(nodes=3)
+    cluster.wait_quorum((1, 2, 3), HANG_S)
+    refused = cluster.exec(1, "key rotate && nodes encrypt 2", limit=HANG_S)
+    assert refused.status == 1 and "first boot with the current cluster key" in refused.text
+    assert states(cluster, 2) == ["clear"] and "drained" not in run(cluster, 1, "nodes")
+
+
+def test_a_single_node_keeps_its_log(start):
+    cluster = start(nodes=1)
+    cluster.wait_quorum([1], HANG_S)
+    refused = cluster.exec(1, "nodes encrypt", limit=HANG_S)
+    assert refused.status == 1 and "fewer than 3 voters" in refused.text
+    assert states(cluster, 1) == ["clear"]

@@ -1,0 +1,151 @@
+#include "keyring.h"
+
+#include "selection.h"
+
+#include <base/format.h>
+#include <idl/cluster.h>
+#include <os/service.h>
+#include <os/startup.h>
+#include <seal/primitives.h>
+#include <string.h>
+#include <xts/xts.h>
+
+#define CLUSTER      os_startup_handle(STARTUP_CLUSTER), os_deadline_ms(ANSWER_MS)
+#define ANY_REVISION UINT64_MAX
+#define NO_KEY_YET   1u /* for cluster.disk_keys, where 0 would say that there are no encrypted disks */
+
+enum { ANSWER_MS = 5000, CHAIN_MAX = 4096 /* rotations; it also ends a cycle */, RETRY_MS = 10000 };
+
+static struct disk_keys keys;
+static uint64_t on_disks = NO_KEY_YET;
+static uint64_t retry_at; /* for partitions that are locked or damaged */
+
+/* ---- the chain of earlier keys ---- */
+
+struct link_name {
+    char text[48];
+};
+
+static struct link_name link_name(uint64_t id)
+{
+    struct link_name name;
+    base_format(name.text, sizeof name.text, ".shoal/disks/earlier/%016llx", (unsigned long long)id);
+    return name;
+}
+
+/* A link is a slot that holds the disk key with this id, under the key that followed it. */
+static bool read_link(uint64_t id, struct key_slot *out)
+{
+    uint32_t bytes;
+    return cluster_get_local(CLUSTER, link_name(id).text, NULL, out, sizeof *out, &bytes) == E_OK &&
+           bytes == sizeof *out;
+}
+
+static bool store_link(const struct disk_key *earlier, const struct disk_key *later)
+{
+    struct key_slot link;
+    if (read_link(earlier->id, &link) && link.id == later->id)
+        return true;
+    key_slot_seal(&link, later, earlier->secret, sizeof earlier->secret);
+    return cluster_put(CLUSTER, ANY_REVISION, link_name(earlier->id).text, &link, sizeof link, NULL) == E_OK;
+}
+
+/* The link on the way from the key `id` that is sealed under the key `later`. */
+static bool find_link(uint64_t id, uint64_t later, struct key_slot *out, uint64_t *earlier_out)
+{
+    for (uint32_t steps = 0; steps < CHAIN_MAX && read_link(id, out); steps++, id = out->id) {
+        *earlier_out = id;
+        if (out->id == later)
+            return true;
+    }
+    return false;
+}
+
+bool disk_key_find_earlier(const struct disk_keys *from, uint64_t id, struct disk_key *out)
+{
+    for (uint32_t i = 0; from->valid_id && i < from->count; i++) {
+        struct key_slot link;
+        uint64_t earlier;
+        *out = from->held[i];
+        while (out->id != id && find_link(id, out->id, &link, &earlier) &&
+               key_slot_open(&link, out, out->secret, sizeof out->secret))
+            out->id = earlier;
+        if (out->id == id)
+            return true;
+    }
+    return false;
+}
+
+/* ---- the partitions ---- */
+
+bool keyring_is_needed(void)
+{
+    EACH_DISK(d)
+    {
+        if (disk_is_selected(d) &&
+            (d->volume.gpt.is_encrypted[DISK_ROLE_LOG] || d->volume.gpt.is_encrypted[DISK_ROLE_DATA]))
+            return true;
+    }
+    return selection_encrypts();
+}
+
+bool keyring_has_keys(void)
+{
+    return keys.boot.id != 0;
+}
+
+bool keyring_has_only_boot_key(void)
+{
+    return keys.count == 1 && keys.held[0].id == keys.boot.id;
+}
+
+bool keyring_suits_next_boot(void)
+{
+    return keys.valid_id && disk_keys_want_boot_key(&keys);
+}
+
+/* Returns whether they have changed. */
+static bool fetch_keys(void)
+{
+    struct disk_keys now;
+    uint32_t bytes;
+    if (cluster_disk_keys(CLUSTER, keyring_is_needed() ? on_disks : 0, &now, sizeof now, &bytes) != E_OK)
+        return false;
+    const bool differ = memcmp(&now, &keys, sizeof now) != 0;
+    keys = now;
+    seal_wipe(&now, sizeof now);
+    return differ;
+}
+
+bool keyring_update(void)
+{
+    const bool have_changed = fetch_keys(), retries = os_deadline_ms(0) >= retry_at;
+    bool all_work = true;
+    if (retries)
+        retry_at = os_deadline_ms(RETRY_MS);
+    if (!keyring_has_keys() || !xts_is_supported())
+        return true;
+    EACH_DISK(d)
+    {
+        for (uint32_t role = 0; disk_is_selected(d) && role < DISK_ROLES; role++) {
+            struct partition *p = &d->volume.partitions[role];
+            const bool is_stuck = p->state == PARTITION_LOCKED || p->state == PARTITION_DAMAGED;
+            if (p->state > PARTITION_CLEAR && (have_changed || !p->is_current || (retries && is_stuck)))
+                all_work &= partition_update(p, &d->volume.medium, d->volume.gpt.partitions[role], &keys) == E_OK;
+        }
+    }
+    return all_work;
+}
+
+void keyring_confirm(void)
+{
+    struct disk_keys unused;
+    uint32_t bytes;
+    if (!keys.count || !keys.valid_id || on_disks == keys.held[keys.count - 1].id || !keyring_is_needed())
+        return;
+    if (keys.count > 1 && !store_link(&keys.held[0], &keys.held[1]))
+        return;
+    on_disks = keys.held[keys.count - 1].id;
+    (void)cluster_disk_keys(CLUSTER, on_disks, &unused, sizeof unused, &bytes);
+    seal_wipe(&unused, sizeof unused);
+}
