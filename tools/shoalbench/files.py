@@ -11,7 +11,8 @@ from collections.abc import Callable, Iterator
 from shoalcluster import paths
 from shoalcluster.client import Cluster
 
-from . import backup, fleet, harness, laggards, linux_cluster, many_writers, moosefs, shared_files, small_files, snapshots
+from . import (backup, encryption, fleet, harness, laggards, linux_cluster, many_writers, moosefs, shared_files, small_files,
+               snapshots)
 from .kind import Kind
 from .row import Row
 
@@ -170,7 +171,8 @@ def main() -> int:
               "shared": lambda: measure_shared(options.divide),
               "writers": lambda: measure_on(1024, many_writers.count_flushes),
               "write-back": lambda: measure_on(256, many_writers.count_lost_files, direct=False),
-              "laggards": laggards.measure}
+              "laggards": laggards.measure,
+              "encryption": encryption.measure}
     return harness.run("fs", parts, small_files.PARTS if options.only == "small" else options.only and [options.only],
                        workload=harness.workload_of(parser, options, "no_moosefs"))
 

@@ -45,6 +45,53 @@ def test_only_the_key_shows_what_a_disk_holds(start):
     run(cluster, 1, f"echo {os.urandom(32).hex()} | key enter; echo {key.hex()} | key enter")
     cluster.wait_quorum([1], HANG_S)
     check_markers(cluster, 1)
+    assert "reboots" not in run(cluster, 1, "key rotate && log")
+
+
+@pytest.mark.parametrize("model, size", [("nvme-4k", 300 << 20), ("ahci", 4 << 40)])
+def test_a_large_disk_gets_its_encrypted_data_partition_later(start, model, size):
+    cluster = start(nodes=1, conf=ENCRYPTED, disk_model=model, disk_size=size, partition=False, direct=True)
+    cluster.wait_quorum([1], 3 * HANG_S)
+    if size > 1 << 30:
+        run(cluster, 1, "disk init --yes disk0")
+    run(cluster, 1, "until touch /data/file; do sleep 1; done")
+    store_markers(cluster)
+    cluster.restart(1)
+    cluster.wait_quorum([1], HANG_S)
+    check_markers(cluster, 1)
+    assert re.search(r"log \S+, data \S+, encrypted", run(cluster, 1, "disk list"))
+
+
+def test_the_locked_disk_of_another_cluster_is_left_alone(start, tmp_path):
+    other = marked_cluster(start, nodes=1)
+    other.kill(1)
+    (tmp_path / "stray").write_bytes(image_of(other, 1))
+    cluster = start(nodes=1, conf=ENCRYPTED, node_settings={"1": {"extra": attach(tmp_path, "stray")}})
+    wait_status(cluster, 1, "^WARNING +disk1 is encrypted under another cluster key")
+    assert not cluster.has_quorum(1) and (tmp_path / "stray").read_bytes() == image_of(other, 1)
+    run(cluster, 1, "disk init --yes --data-only stray")
+    cluster.restart(1)
+    cluster.wait_quorum([1], HANG_S)
+    store_markers(cluster)
+    wait_whole(cluster, nodes=1, stores=2)
+
+
+def test_a_stalled_disk_does_not_stop_a_rotation(start, tmp_path):
+    def throttle(rate):
+        cluster.qmp(1, "block_set_io_throttle", device="slow", bps=rate, bps_rd=0, bps_wr=0, iops=0, iops_rd=0, iops_wr=0)
+
+    cluster = marked_cluster(start, nodes=1, node_settings={"1": {"extra": attach(tmp_path, "slow", 64 << 20)}})
+    run(cluster, 1, "disk init --yes slow")
+    wait_whole(cluster, nodes=1, stores=2)
+    throttle(1)
+    key = bytes.fromhex(run(cluster, 1, "key rotate >/dev/null && key show"))
+    assert opens(cluster, 1, key) == BOTH
+    cluster.kill(1)
+    boots_with(cluster, 1, key)
+    cluster.restart(1)
+    cluster.wait_quorum([1], HANG_S)
+    wait_whole(cluster, nodes=1, stores=2)
+    check_markers(cluster, 1)
 
 
 def test_scratch_files_are_encrypted(start):

@@ -94,7 +94,7 @@ class Person:
 
 
 def boot(site, admin):
-    site.config.write_text(site.config.read_text() + f"cluster_address = {ADDRESS}\n")
+    site.config.write_text(site.config.read_text() + f"cluster_address = {ADDRESS}\nencrypt = on\n")
     server = site.serve("--uplink", "wan", "--ssh-key", admin.public)
     for number in 1, 2, 3:
         site.power_on(number, "virtio-net-pci,disable-legacy=on,romfile=", "nvme", disk_bytes=1 << 30)

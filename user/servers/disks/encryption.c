@@ -8,10 +8,11 @@
 #include <idl/cluster.h>
 #include <os/service.h>
 #include <os/startup.h>
+#include <os/syscall.h>
 #include <string.h>
 #include <xts/xts.h>
 
-enum { PERIOD_MS = 1000, RETRY_MS = 10000, ANSWER_MS = 5000 };
+enum { PERIOD_MS = 1000 };
 
 static bool lacks_log; /* the kernel was told to go without its log */
 
@@ -47,35 +48,35 @@ static void report_trouble(struct disk *disk)
     disk->trouble = trouble;
 }
 
+/* A log that was opened by `key enter` would be locked again after a reboot. */
 static void take_up_log(const struct disk *disk)
 {
-    const struct partition *log = &disk->volume.partitions[DISK_ROLE_LOG];
-    if (!lacks_log || state_of(disk, DISK_ROLE_LOG) != PARTITION_ENCRYPTED || !log->is_current ||
-        !keyring_suits_next_boot())
+    if (!lacks_log || state_of(disk, DISK_ROLE_LOG) != PARTITION_ENCRYPTED ||
+        !disk->volume.partitions[DISK_ROLE_LOG].is_current)
+        return;
+    lacks_log = false;
+    if (!keyring_suits_next_boot())
         return;
     disk_report(LOG_SEVERITY_WARNING, disk, "now opens with the new cluster key; the node reboots to use its log");
-    lacks_log =
-        cluster_power(os_startup_handle(STARTUP_CLUSTER), os_deadline_ms(ANSWER_MS), 0, CLUSTER_POWER_REBOOT) != E_OK;
+    (void)cluster_power(os_startup_handle(STARTUP_CLUSTER), DEADLINE_NEVER, 0, CLUSTER_POWER_REBOOT);
 }
 
 uint64_t encryption_update(void)
 {
-    bool all_work = keyring_update();
-    if (!all_work) { /* a driver may have restarted */
+    const struct disk *failed = keyring_update();
+    if (failed) { /* its driver may have restarted, and it is then probed anew */
         inventory_refresh();
-        all_work = keyring_update();
+        (void)keyring_update();
     }
-    if (!all_work)
-        disk_report(LOG_SEVERITY_ERROR, NULL, "the header of an encrypted partition could not be updated: I/O error");
+    if (failed && failed->retry_keys_at > os_deadline_ms(0))
+        disk_report(LOG_SEVERITY_ERROR, failed, "has an encrypted partition whose header could not be updated");
     keyring_confirm();
     EACH_DISK(d)
     {
         report_trouble(d);
         take_up_log(d);
     }
-    if (!keyring_is_needed())
-        return DEADLINE_NEVER;
-    return os_deadline_ms(all_work ? PERIOD_MS : RETRY_MS);
+    return keyring_is_needed() ? os_deadline_ms(PERIOD_MS) : DEADLINE_NEVER;
 }
 
 static err_t why_closed(const struct disk *disk, enum disk_role role)

@@ -191,5 +191,6 @@ err_t inventory_revoke(struct disk *disk)
     TRY(err);
     (void)medium_flush(m); /* a disk whose cache fails must still lose its keys */
     volume_probe(&disk->volume);
+    disk->retry_keys_at = 0;
     return E_OK;
 }

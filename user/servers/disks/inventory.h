@@ -11,8 +11,9 @@ struct disk {
     bool present;
     uint32_t stalls; /* probes in a row that got no answer */
     uint64_t probe_after;
-    const char *trouble;  /* with its encryption, as it was last logged */
-    bool has_failed_wipe; /* in its last step */
+    uint64_t retry_keys_at; /* for partitions that did not open, or could not be updated */
+    const char *trouble;    /* with its encryption, as it was last logged */
+    bool has_failed_wipe;   /* in its last step */
     char driver[32], serial[48], model[48];
 };
 

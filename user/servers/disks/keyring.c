@@ -14,11 +14,11 @@
 #define ANY_REVISION UINT64_MAX
 #define NO_KEY_YET   1u /* for cluster.disk_keys, where 0 would say that there are no encrypted disks */
 
-enum { ANSWER_MS = 5000, CHAIN_MAX = 4096 /* rotations; it also ends a cycle */, RETRY_MS = 10000 };
+enum { ANSWER_MS = 5000, CHAIN_MAX = 4096 /* rotations; it also ends a cycle */ };
+enum { READ_MS = 10000, LOCKED_MS = 10000, FAILED_MS = 60000 };
 
 static struct disk_keys keys;
 static uint64_t on_disks = NO_KEY_YET;
-static uint64_t retry_at; /* for partitions that are locked or damaged */
 
 /* ---- the chain of earlier keys ---- */
 
@@ -104,37 +104,56 @@ bool keyring_suits_next_boot(void)
     return keys.valid_id && disk_keys_want_boot_key(&keys);
 }
 
-/* Returns whether they have changed. */
+/* Returns whether they have changed. What the cluster has confirmed stays so while the node's keys stay, since each
+ * election would otherwise make all headers be read again. */
 static bool fetch_keys(void)
 {
     struct disk_keys now;
     uint32_t bytes;
     if (cluster_disk_keys(CLUSTER, keyring_is_needed() ? on_disks : 0, &now, sizeof now, &bytes) != E_OK)
         return false;
+    if (!now.valid_id && memcmp(now.held, keys.held, sizeof now.held) == 0)
+        now.valid_id = keys.valid_id;
     const bool differ = memcmp(&now, &keys, sizeof now) != 0;
     keys = now;
     seal_wipe(&now, sizeof now);
     return differ;
 }
 
-bool keyring_update(void)
+/* A disk that stalls holds up this server, so it gets little time, and few attempts. */
+static err_t update_disk(struct disk *disk, bool is_all_due)
 {
-    const bool have_changed = fetch_keys(), retries = os_deadline_ms(0) >= retry_at;
-    bool all_work = true;
-    if (retries)
-        retry_at = os_deadline_ms(RETRY_MS);
-    if (!keyring_has_keys() || !xts_is_supported())
-        return true;
-    EACH_DISK(d)
-    {
-        for (uint32_t role = 0; disk_is_selected(d) && role < DISK_ROLES; role++) {
-            struct partition *p = &d->volume.partitions[role];
-            const bool is_stuck = p->state == PARTITION_LOCKED || p->state == PARTITION_DAMAGED;
-            if (p->state > PARTITION_CLEAR && (have_changed || !p->is_current || (retries && is_stuck)))
-                all_work &= partition_update(p, &d->volume.medium, d->volume.gpt.partitions[role], &keys) == E_OK;
-        }
+    struct volume *v = &disk->volume;
+    const bool is_rested = os_deadline_ms(0) >= disk->retry_keys_at;
+    err_t err = E_OK;
+    for (uint32_t role = 0; role < DISK_ROLES; role++) {
+        struct partition *p = &v->partitions[role];
+        const bool is_stuck = p->state == PARTITION_LOCKED || p->state == PARTITION_DAMAGED;
+        const bool is_due = is_all_due || (is_rested && (!p->is_current || is_stuck));
+        if (p->state <= PARTITION_CLEAR || !is_due)
+            continue;
+        v->medium.read_deadline = os_deadline_ms(READ_MS);
+        if (partition_update(p, &v->medium, v->gpt.partitions[role], &keys) != E_OK)
+            err = E_IO;
+        v->medium.read_deadline = 0;
+        if (err != E_OK)
+            disk->retry_keys_at = os_deadline_ms(FAILED_MS);
+        else if (p->state == PARTITION_LOCKED || p->state == PARTITION_DAMAGED)
+            disk->retry_keys_at = os_deadline_ms(LOCKED_MS);
     }
-    return all_work;
+    return err;
+}
+
+const struct disk *keyring_update(void)
+{
+    const bool have_changed = fetch_keys();
+    const struct disk *failed = NULL;
+    if (!keyring_has_keys() || !xts_is_supported())
+        return NULL;
+    EACH_DISK(d)
+    if (disk_is_selected(d) && update_disk(d, have_changed) != E_OK)
+        failed = d;
+    return failed;
 }
 
 void keyring_confirm(void)

@@ -8,8 +8,8 @@
 
 #include "inventory.h"
 
-/* Fetches the keys, and updates the partitions that need it. Returns false if a disk failed. */
-bool keyring_update(void);
+/* Fetches the keys, and updates the partitions that need it. Returns a disk that has just failed, or NULL. */
+const struct disk *keyring_update(void);
 /* Lets a rotation go on, by rule 1. */
 void keyring_confirm(void);
 bool keyring_is_needed(void); /* if so, the two functions above are due every second */

@@ -1,6 +1,7 @@
 /* The disks server: applies the `disk` setting and hands out partitions. Their I/O goes straight to the driver. */
 #include "disk_watch.h"
 #include "encryption.h"
+#include "keyring.h"
 #include "selection.h"
 
 #include <base/compare.h>
@@ -58,6 +59,24 @@ static struct disk *with_content(enum disk_content content)
     return NULL;
 }
 
+/* One that is locked may be another cluster's, and is left as it is. */
+static struct disk *next_to_check(void)
+{
+    EACH_DISK(d)
+    if (d->volume.content == DISK_CHECKING && is_open(d, DISK_ROLE_LOG))
+        return d;
+    return NULL;
+}
+
+/* A disk that will get a data partition, other than `except`. */
+static bool is_checking(const struct disk *except)
+{
+    EACH_DISK(d)
+    if (d->volume.content == DISK_CHECKING && has_partition(d, DISK_ROLE_LOG) && (!except || d != except))
+        return true;
+    return false;
+}
+
 static bool some_unreadable(void)
 {
     return inventory.incomplete || with_content(DISK_UNREADABLE);
@@ -102,7 +121,7 @@ static void explain_missing_log(void)
 static struct disk *with_background_work(void)
 {
     struct disk *wiping = encryption_next_to_wipe();
-    return wiping ? wiping : with_content(DISK_CHECKING);
+    return wiping ? wiping : next_to_check();
 }
 
 /* After anything that may have probed or changed a disk. */
@@ -199,7 +218,7 @@ static err_t find_partition(uint32_t role, uint32_t index, const struct disk **d
     *disk_out = with_open_partition(role, index);
     if (*disk_out)
         return E_OK;
-    if (role == DISK_ROLE_DATA && with_content(DISK_CHECKING))
+    if (role == DISK_ROLE_DATA && is_checking(NULL))
         return E_AGAIN;
     TRY(encryption_why_closed(role));
     return some_unreadable() ? E_IO : E_NOT_FOUND;
@@ -222,6 +241,8 @@ static err_t handle_open_log(struct request *r, const struct disks_open_log_in *
     const err_t err = find_partition(DISK_ROLE_LOG, in->index, &disk);
     if (err == E_ACCESS && in->index == 0)
         encryption_note_refused_log();
+    if (err == E_AGAIN && in->index > 0 && keyring_has_keys()) /* an earlier one may be the node's log */
+        return E_ACCESS;
     TRY(err);
     TRY(open_contents(disk, DISK_ROLE_LOG, &out->block));
     out->block_give = true;
@@ -312,9 +333,8 @@ static err_t initialise(struct disk *disk, bool adds)
             return E_BUSY;
         return volume_add_data(&disk->volume);
     }
-    const struct disk *checking = with_content(DISK_CHECKING);
     bool has_log = disk_is_selected(disk) && node_has_partition(DISK_ROLE_LOG, disk);
-    if (has_log && !adds && (node_has_partition(DISK_ROLE_DATA, disk) || (checking && checking != disk)))
+    if (has_log && !adds && (node_has_partition(DISK_ROLE_DATA, disk) || is_checking(disk)))
         return E_EXISTS; /* a second data partition could be mistaken for the first */
     return volume_erase(&disk->volume, !has_log && !adds, selection_encrypts());
 }
@@ -334,6 +354,7 @@ static err_t initialise_named(uint32_t index, const char *serial, bool adds)
     if (!disk)
         return E_NOT_FOUND;
     err_t err = initialise(disk, adds);
+    disk->retry_keys_at = 0;
     if (err == E_OK)
         disk_report(LOG_SEVERITY_INFO, disk, "was initialised by the operator");
     update_and_schedule();

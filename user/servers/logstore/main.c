@@ -20,7 +20,8 @@ enum { QUIET_MS = 5000 /* after so long without work the end of the log is noted
 static struct store store;
 static struct serve serve;
 static struct log_shared *shared;
-static bool is_locked;                  /* a log partition is encrypted under keys that this node lacks */
+static bool is_locked; /* a log partition is encrypted under keys that this node lacks */
+static uint32_t locked_index;
 static handle_t from_kernel, to_kernel; /* Notifications */
 
 /* What was seen of a disk whose driver ended meanwhile means nothing: the supervisor starts this process anew. */
@@ -49,9 +50,12 @@ static err_t open_partition(uint32_t n, handle_t *block_out, uint32_t *sector_by
     os_handle_close(disks);
     if (err == E_OK)
         block_disk_set_key(key, key_bytes);
-    is_locked |= err == E_ACCESS;
-    if (err == E_ACCESS)
+    if (err == E_ACCESS) {
+        if (!is_locked)
+            locked_index = n;
+        is_locked = true;
         return E_IO;
+    }
     if (err != E_OK && err != E_IO && err != E_NOT_FOUND)
         begin_again("the disks server");
     return err;
@@ -181,7 +185,7 @@ static void report_cut_tail(void)
 static _Noreturn void await_unlocking(void)
 {
     uint32_t never_woken = 0, sector_bytes;
-    for (handle_t block; open_partition(0, &block, &sector_bytes) != E_OK;)
+    for (handle_t block; open_partition(locked_index, &block, &sector_bytes) != E_OK;)
         os_futex_wait(&never_woken, 0, os_deadline_ms(RETRY_MS));
     os_log("logstore: the log disk has been unlocked");
     os_exit(1, 1);
