@@ -14,6 +14,11 @@ enum { WORDS_MAX = 16, SHOWN_BYTES = 3000 };
 struct cli_parser parsed;
 static int capture; /* a file with the output of the command that runs */
 
+const char *command_name(void)
+{
+    return "upgrade";
+}
+
 int fail(const char *format, ...)
 {
     va_list arguments;

@@ -6,7 +6,7 @@ FS_HANDLERS := $(addprefix $(FS)/server/,events.c main.c name_space.c watched.c 
     serve_paths.c serve_quotas.c serve_recovery.c)
 FS_UNDO := $(filter-out %_files.c,$(wildcard user/bin/mover/data/*.c)) $(addprefix user/bin/mover/,map.c records.c) \
   tests/host/fs_server/mover.c
-FS_MACHINES := $(FS_CORE) lib/base/format.c $(addprefix tests/sim/fs/,caches.c departure.c disks.c helpers.c locks.c machines.c tasks.c)
+FS_MACHINES := $(FS_CORE) $(XTS_SOURCES) lib/base/format.c $(addprefix tests/sim/fs/,caches.c departure.c disks.c helpers.c locks.c machines.c tasks.c)
 HOST_SRCS_fs_server := $(FS_HANDLERS) $(FS_UNDO) user/lib/jobs/checkpoint.c lib/base/crc32c.c \
   $(addprefix user/libos/,serve.c stub.c) $(VFS_SERVE) user/lib/pager/cache_table.c \
   $(filter $(foreach name,capture direct_read directory file fs inotify lookups names quotas recovery replicas snapshots special transfer,$(GEN)/idl/$(name)_%),$(IDL_SOURCES)) \
@@ -18,8 +18,8 @@ FS_AS_SERVER := -include tests/host/fs_server/process.h
 FS_AS_MOVER := -DIS_MOVER $(FS_AS_SERVER)
 FS_AS_MAIN := -Dmain=server_main -Dfs_create=keep_simulated_fs -Wno-missing-prototypes -Wno-return-type
 HOST_FLAGS_fs_server = -O0 $(FS_TEST_FLAGS)
-HOST_NEEDS_fs_server := $(IDL_STAMP) $(THIRD)/xxhash/src.stamp $(THIRD)/bearssl/src.stamp
-HOST_LIBS_fs_server := -lsqlite3 -Wl,--gc-sections $(addprefix -Xlinker --wrap=,os_serve os_call file_write)
+HOST_NEEDS_fs_server := $(IDL_STAMP) $(THIRD)/xxhash/src.stamp $(BUILD)/host/bearssl.a
+HOST_LIBS_fs_server := $(abspath $(BUILD)/host/bearssl.a) -lsqlite3 -Wl,--gc-sections $(addprefix -Xlinker --wrap=,os_serve os_call file_write)
 $(HOST_OUT)/fs_server/obj/$(FS)/server/main.o: HOST_FLAGS_fs_server += $(FS_AS_MAIN)
 $(FS_HANDLERS:%.c=$(HOST_OUT)/fs_server/obj/%.o): HOST_FLAGS_fs_server += $(FS_AS_SERVER)
 $(FS_UNDO:%.c=$(HOST_OUT)/fs_server/obj/%.o): HOST_FLAGS_fs_server += $(FS_AS_MOVER)
@@ -43,7 +43,7 @@ LONG_TESTS_simulators += $(UNDO_SIM),--task,--seed,201,--seeds,2000 $(UNDO_SIM),
 # $(1) folder of patches, $(2) flags of the files that they change
 undo_mutants = $(PYTHON) tools/check/mutants.py --out $(BUILD)/mutants --compiler $(CLANG) --objects $(BUILD)/sim --only '$(ONLY)' \
   --copy user --copy tests/host --copy $(GEN) --sources '$(UNDO_SIM_SOURCES)' --patches tests/host/fs_server/mutants/$(1) --seeds 1000 \
-  --flags "$(SIM_CFLAGS) $(subst ',,$(2)) -no-pie $(HOST_LIBS_fs_server)"
+  --flags "$(SIM_CFLAGS) $(subst ',,$(2)) -no-pie -Wl,--undefined=aesni_xts_encrypt $(HOST_LIBS_fs_server)"
 .PHONY: sim-undo mutants-undo
 sim-undo: $(UNDO_SIM)
 	@$(UNDO_SIM) --seeds $(SEEDS) --seed $(SEED)
