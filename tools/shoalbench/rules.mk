@@ -185,6 +185,12 @@ BENCH_TARGETS += bench-nfs
 bench-nfs: setup-test setup-bench build
 	@PYTHONPATH=tools:tests/system/support:tests/system/site $(PYTHON) -m shoalbench.nfs
 
+# make bench-bonds: it needs root, for the switch's network namespace (BONDS_ARGS=packet runs only that part).
+BENCH_TARGETS += bench-bonds
+.PHONY: bench-bonds
+bench-bonds: setup-test build $(SIZE_FILES)
+	@PYTHONPATH=tools:tests/system/support:tests/system/site $(PYTHON) -m shoalbench.bonds $(BONDS_ARGS)
+
 bench-age: $(SIZE_FILES)
 bench-scale: build $(SIZE_FILES) $(BUILD)/sim/steps
 bench-jobs: $(SIZE_FILES) $(BUILD)/release-0.5.stamp

@@ -1,6 +1,7 @@
 /* size-tcp local                       loopback, with few and with many connections
  * size-tcp serve MIB ROUNDS            receives a stream from another machine, and then answers round trips
  * size-tcp send MIB ROUNDS ADDRESS     the other end
+ * size-tcp batches [ADDRESS]           short measures of round trips; without ADDRESS it answers
  * size-tcp crowd [ADDRESS]             round trips among 10,000 connections between two machines; without ADDRESS it
  * answers */
 #include "measure.h"
@@ -9,7 +10,7 @@
 #include <netinet/tcp.h>
 #include <sys/resource.h>
 
-enum { PORT = 5001, PAIRS = 5000, DIAL_TRIES = 300 };
+enum { PORT = 5001, PAIRS = 5000, DIAL_TRIES = 300, BATCHES = 100, BATCH_ROUNDS = 4 };
 
 static char data[65536];
 static struct sockaddr_in address = {.sin_family = AF_INET};
@@ -135,6 +136,23 @@ static void send_to(const char *host, long mib, long rounds)
     COUNT("round trip, client", rounds, ask(s, 1));
 }
 
+/* The cheapest of them include no timer. */
+static void batches(const char *host)
+{
+    address.sin_addr.s_addr = host ? inet_addr(host) : 0;
+    const int s = host ? dial() : without_delay(accept(listen_here(), NULL, NULL));
+    for (int n = 0; n < BATCHES; n++) {
+        char name[24];
+        snprintf(name, sizeof(name), "batch %d", n);
+        if (host) {
+            COUNT(name, BATCH_ROUNDS, ask(s, 1));
+            continue;
+        }
+        for (int round = 0; round < BATCH_ROUNDS; round++)
+            answer(s, 1);
+    }
+}
+
 static void crowd(const char *host)
 {
     static int sockets[2 * PAIRS];
@@ -160,7 +178,11 @@ int main(int count, char **words)
         send_to(words[4], atol(words[2]), atol(words[3]));
     else if ((count == 2 || count == 3) && strcmp(words[1], "crowd") == 0)
         crowd(words[2]);
+    else if ((count == 2 || count == 3) && strcmp(words[1], "batches") == 0)
+        batches(words[2]);
     else
-        errx(2, "usage: size-tcp local | serve MIB ROUNDS | send MIB ROUNDS ADDRESS | crowd [ADDRESS]");
+        errx(
+            2,
+            "usage: size-tcp local | serve MIB ROUNDS | send MIB ROUNDS ADDRESS | batches [ADDRESS] | crowd [ADDRESS]");
     return 0;
 }
