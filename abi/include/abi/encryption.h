@@ -33,12 +33,19 @@ enum partition_state {
     PARTITION_STATES = 8
 };
 
+enum disk_fault {
+    DISK_FAULT_UNREADABLE = 1, /* so nothing is known of its partitions */
+    DISK_FAULT_WIPE = 2,       /* the last step of its wipe has failed */
+    DISK_FAULT_HEADER = 4      /* an open partition's header could not follow the cluster's keys */
+};
+
 struct disk_encryption {
     uint32_t states[DISK_ROLES]; /* enum partition_state */
     uint32_t wiped_percent;
     uint32_t is_selected; /* by the `disk` setting */
     uint32_t is_wanted;   /* the node has `encrypt = on` */
-    uint32_t has_failed_wipe;
-    char serial[48]; /* ends with 0 */
+    uint32_t faults;      /* enum disk_fault */
+    uint64_t fingerprint; /* changes with the keys of its open partitions */
+    char serial[48];      /* ends with 0 */
 };
-_Static_assert(sizeof(struct disk_encryption) == 72, "disk_encryption");
+_Static_assert(sizeof(struct disk_encryption) == 80, "disk_encryption");

@@ -133,6 +133,15 @@ static void test_a_leaked_key_ends_after_any_power_cut(void)
     }
 }
 
+static void test_a_rotation_does_not_bring_a_leaked_key_back(void)
+{
+    new_used_disk();
+    CHECK_EQUAL(update(holding(key(NEW, false), key(0, false))), E_OK);
+    CHECK_EQUAL(update(holding(key(NEW, false), key(NEWER, true))), E_OK);
+    CHECK_EQUAL(update(holding(key(NEWER, true), key(0, false))), E_OK);
+    CHECK(!opens_with(OLD) && opens_with(NEWER));
+}
+
 static void test_a_disk_that_was_away_opens_with_an_earlier_key(void)
 {
     new_used_disk();
@@ -278,6 +287,7 @@ int main(void)
         RUN(test_mistyped_keys_remove_no_slot);
         RUN(test_a_rotation_survives_any_power_cut);
         RUN(test_a_leaked_key_ends_after_any_power_cut);
+        RUN(test_a_rotation_does_not_bring_a_leaked_key_back);
         RUN(test_a_disk_that_was_away_opens_with_an_earlier_key);
         RUN(test_one_copy_mends_the_other_and_none_is_no_blank);
         RUN(test_erasing_leaves_no_copy_of_the_key);

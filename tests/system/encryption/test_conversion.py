@@ -2,9 +2,12 @@
 import json
 import re
 
+import decrypt_partition
+import pytest
 from further_disks import attach
 from limits import HANG_S
-from secrets_on_disks import MARKERS, check_markers, image_of, markers_in, run, store_markers, wait_whole
+from secrets_on_disks import ENCRYPTED, MARKERS, check_markers, first_key, image_of, markers_in, run, store_markers, wait_whole
+from shoalcluster import gpt
 
 CONVERSION_S = 12 * HANG_S
 WRITER = "n=0; until test -f /data/stop; do n=$((n+1)); echo $n >/data/w.$n && echo $n >>/data/done; sleep 0.3; done"
@@ -65,6 +68,23 @@ def test_a_conversion_waits_for_an_absent_voter_and_survives_a_power_cut(start):
     check_markers(cluster, 2)
     assert markers_in(image_of(cluster, 2)) == []
 
+    def data_key():
+        partition = decrypt_partition.partition_of(image_of(cluster, 2), "data")
+        return decrypt_partition.key_of(partition, cluster.status()["name"], first_key(cluster))
+    before = data_key()
+    run(cluster, 1, "nodes encrypt --renew 2", limit=CONVERSION_S)
+    assert data_key() not in (before, None)
+
+
+def test_a_disk_that_cannot_be_converted_is_named(start, tmp_path):
+    cluster = start(nodes=1, conf=[*ENCRYPTED, (0, "disk = serial:shoal-log")],
+                    node_settings={"1": {"extra": attach(tmp_path, "unused", 64 << 20)}}, power=False)
+    gpt.partition(str(tmp_path / "unused"))
+    cluster.power_on(1)
+    cluster.wait_quorum([1], HANG_S)
+    said = cluster.exec(1, "nodes encrypt", limit=HANG_S)
+    assert said.status == 1 and "disk1 is in the clear, but the node does not use it" in said.text
+
 
 def test_a_node_keeps_a_log_that_has_its_only_valid_key(start):
     cluster = start(nodes=3)
@@ -74,8 +94,9 @@ def test_a_node_keeps_a_log_that_has_its_only_valid_key(start):
     assert states(cluster, 2) == ["clear"] and "drained" not in run(cluster, 1, "nodes")
 
 
-def test_a_single_node_keeps_its_log(start):
-    cluster = start(nodes=1)
+@pytest.mark.parametrize("nodes, diskless", [(1, []), (3, [2, 3])])
+def test_the_only_log_on_a_disk_is_kept(start, nodes, diskless):
+    cluster = start(nodes=nodes, diskless=diskless)
     cluster.wait_quorum([1], HANG_S)
     refused = cluster.exec(1, "nodes encrypt", limit=HANG_S)
     assert refused.status == 1 and "fewer than 3 voters" in refused.text

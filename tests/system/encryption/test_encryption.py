@@ -76,6 +76,16 @@ def test_the_locked_disk_of_another_cluster_is_left_alone(start, tmp_path):
     wait_whole(cluster, nodes=1, stores=2)
 
 
+def test_a_disk_that_was_added_after_a_rotation_opens_after_the_log(start, tmp_path):
+    cluster = marked_cluster(start, nodes=1, node_settings={"1": {"extra": attach(tmp_path, "later", 64 << 20)}})
+    run(cluster, 1, "key rotate && disk init --yes later")
+    wait_whole(cluster, nodes=1, stores=2)
+    cluster.restart(1)
+    cluster.wait_quorum([1], HANG_S)
+    wait_whole(cluster, nodes=1, stores=2)
+    check_markers(cluster, 1)
+
+
 def test_a_stalled_disk_does_not_stop_a_rotation(start, tmp_path):
     def throttle(rate):
         cluster.qmp(1, "block_set_io_throttle", device="slow", bps=rate, bps_rd=0, bps_wr=0, iops=0, iops_rd=0, iops_wr=0)

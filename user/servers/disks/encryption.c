@@ -4,13 +4,17 @@
 #include "selection.h"
 
 #include <abi/cluster.h>
+#include <base/time_units.h>
 #include <base/try.h>
 #include <idl/cluster.h>
 #include <os/service.h>
 #include <os/startup.h>
 #include <os/syscall.h>
+#include <seal/primitives.h>
 #include <string.h>
 #include <xts/xts.h>
+
+#define BOOT_NS (60 * NS_PER_S) /* after which the kernel has surely read the keys in its log */
 
 enum { PERIOD_MS = 1000 };
 
@@ -35,7 +39,8 @@ static const char *trouble_of(const struct disk *disk)
         return NULL;
     if (!xts_is_supported())
         return "is encrypted, but this CPU has no AES instructions";
-    if (keyring_has_keys() && has_state(disk, PARTITION_LOCKED))
+    const bool may_need_log = state_of(disk, DISK_ROLE_LOG) != PARTITION_LOCKED && os_deadline_ms(0) < BOOT_NS;
+    if (keyring_has_keys() && has_state(disk, PARTITION_LOCKED) && !may_need_log)
         return "is encrypted under another cluster key; see `status`";
     return NULL;
 }
@@ -173,16 +178,31 @@ err_t encryption_erase(struct disk *disk)
 
 /* ---- rows ---- */
 
+static uint64_t fingerprint_of(const struct partition *p)
+{
+    static const char purpose[] = "shoal fingerprint";
+    uint64_t hash[4];
+    seal_sha256(purpose, sizeof purpose, p->key, sizeof p->key, (uint8_t *)hash);
+    return hash[0];
+}
+
 static struct disk_encryption row_of(const struct disk *disk)
 {
-    struct disk_encryption row = {.is_selected = disk_is_selected(disk),
-                                  .is_wanted = selection_encrypts(),
-                                  .has_failed_wipe = disk->has_failed_wipe};
+    struct disk_encryption row = {.is_selected = disk_is_selected(disk), .is_wanted = selection_encrypts()};
+    const bool is_silent = !disk->present && inventory.incomplete;
+    if (is_silent || (disk->present && disk->volume.medium.bytes && disk->volume.content == DISK_UNREADABLE))
+        row.faults |= DISK_FAULT_UNREADABLE;
+    if (disk->has_failed_wipe)
+        row.faults |= DISK_FAULT_WIPE;
     for (uint32_t role = 0; disk->present && role < DISK_ROLES; role++) {
         const struct partition *p = &disk->volume.partitions[role];
         row.states[role] = p->state;
         if (p->state == PARTITION_WIPING)
             row.wiped_percent = (uint32_t)(p->wiped * 100 / disk->volume.gpt.partitions[role].bytes);
+        if (p->state == PARTITION_ENCRYPTED)
+            row.fingerprint += fingerprint_of(p);
+        if (p->state == PARTITION_ENCRYPTED && !p->is_current)
+            row.faults |= DISK_FAULT_HEADER;
     }
     strcpy(row.serial, disk->serial);
     return row;

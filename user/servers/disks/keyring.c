@@ -101,7 +101,7 @@ bool keyring_has_only_boot_key(void)
 
 bool keyring_suits_next_boot(void)
 {
-    return keys.valid_id && disk_keys_want_boot_key(&keys);
+    return keys.valid_id && disk_keys_find(&keys, keys.boot.id);
 }
 
 /* Returns whether they have changed. What the cluster has confirmed stays so while the node's keys stay, since each
@@ -156,11 +156,24 @@ const struct disk *keyring_update(void)
     return failed;
 }
 
+static bool has_stale_log(void)
+{
+    EACH_DISK(d)
+    {
+        const struct partition *log = &d->volume.partitions[DISK_ROLE_LOG];
+        if (disk_is_selected(d) && log->state == PARTITION_ENCRYPTED && !log->is_current)
+            return true;
+    }
+    return false;
+}
+
 void keyring_confirm(void)
 {
     struct disk_keys unused;
     uint32_t bytes;
     if (!keys.count || !keys.valid_id || on_disks == keys.held[keys.count - 1].id || !keyring_is_needed())
+        return;
+    if (has_stale_log())
         return;
     if (keys.count > 1 && !store_link(&keys.held[0], &keys.held[1]))
         return;

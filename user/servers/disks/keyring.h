@@ -1,7 +1,8 @@
 /* Keeps the headers of all encrypted partitions in step with the cluster's keys.
  *
  * 1. The kernel derives the disk keys. It tells the cluster that this node has a new key only after the headers have
- *    slots for it, so no rotation ends while a disk could still be locked by it. A disk that fails is not waited for.
+ *    slots for it, so no rotation ends while a disk could still be locked by it. A data partition that fails is not
+ * waited for, since rule 2 lets it return.
  * 2. Before that, the tables get the old disk key, sealed under the new one. A disk that was away opens through that
  *    chain, once its node is a member. */
 #pragma once

@@ -13,7 +13,7 @@
 
 static struct key_copies copies;
 
-static const struct disk_key *find_held(const struct disk_keys *keys, uint64_t id)
+const struct disk_key *disk_keys_find(const struct disk_keys *keys, uint64_t id)
 {
     for (uint32_t i = 0; i < keys->count; i++)
         if (keys->held[i].id == id)
@@ -21,10 +21,10 @@ static const struct disk_key *find_held(const struct disk_keys *keys, uint64_t i
     return NULL;
 }
 
-bool disk_keys_want_boot_key(const struct disk_keys *keys)
+static bool keeps_a_key(const struct disk_keys *keys)
 {
     for (uint32_t i = 0; i < keys->count; i++)
-        if (keys->held[i].is_kept || keys->held[i].id == keys->boot.id)
+        if (keys->held[i].is_kept)
             return true;
     return false;
 }
@@ -67,14 +67,12 @@ static void retire_slot(struct key_slot *slot)
 
 static void fit_slots(const struct partition *p, const struct disk_keys *keys)
 {
-    const bool wants_boot_key = disk_keys_want_boot_key(keys), is_confirmed = find_held(keys, keys->valid_id);
+    const bool needs_boot_key = keeps_a_key(keys), is_confirmed = disk_keys_find(keys, keys->valid_id);
     for (struct key_slot *slot = copies.header.slots; slot < copies.header.slots + KEY_SLOTS_MAX; slot++) {
-        const bool is_wanted = find_held(keys, slot->id) || (wants_boot_key && slot->id == keys->boot.id);
+        const bool is_wanted = disk_keys_find(keys, slot->id) || (needs_boot_key && slot->id == keys->boot.id);
         if (is_confirmed && slot->id && !is_wanted)
             retire_slot(slot);
     }
-    if (wants_boot_key)
-        add_slot(p, &keys->boot);
     for (uint32_t i = 0; i < keys->count; i++)
         add_slot(p, &keys->held[i]);
     ASSERT(!is_confirmed || find_slot(keys->valid_id));

@@ -31,6 +31,8 @@ struct conversion {
     bool renews; /* the keys of encrypted disks too */
     bool is_dry;
     uint32_t found; /* disks to convert */
+    uint32_t left;  /* disks that are or may be in the clear, and cannot be converted */
+    uint32_t logs;  /* of voters, on disks */
 };
 
 struct disk {
@@ -174,9 +176,9 @@ static int await_encryption(const struct conversion *c, const struct disk *d)
             return 1;
         const struct disk_encryption *now = find_again(&all, d);
         const enum partition_state state = now ? control_encryption_state(now) : PARTITION_NONE;
-        if (state == PARTITION_ENCRYPTED)
+        if (state == PARTITION_ENCRYPTED && now->fingerprint != d->row.fingerprint)
             break;
-        if (state != PARTITION_WIPING || now->has_failed_wipe)
+        if (state != PARTITION_WIPING || now->faults & DISK_FAULT_WIPE)
             return fail("node %u: disk%u was not encrypted; see `status %u` and `log --node %u`", d->node, d->index,
                         d->node, d->node);
         if (now->wiped_percent >= told + 10) {
@@ -192,8 +194,9 @@ static int convert_disk(struct conversion *c, struct disk *d)
 {
     struct rollout *r = &c->rollout;
     const bool has_log = d->row.states[DISK_ROLE_LOG] != PARTITION_NONE;
-    if (has_log && r->voters < VOTERS_MIN)
-        return fail("node %u: disk%u holds its log, and with fewer than 3 voters the cluster needs that; add nodes, or "
+    if (has_log && c->logs < VOTERS_MIN)
+        return fail("node %u: disk%u holds its log, and with fewer than 3 voters on disks the cluster needs that; add "
+                    "nodes, or "
                     "restore a backup into a new cluster",
                     d->node, d->index);
     if (ask_node(d, true, false) || rollout_await_redundancy(r, d->node))
@@ -223,6 +226,14 @@ static int handle_disk(struct conversion *c, uint32_t node, uint32_t index, cons
         snprintf(d.name, sizeof d.name, "%s", row->serial);
     else
         snprintf(d.name, sizeof d.name, "disk%u", index);
+    const bool is_unreadable = row->faults & DISK_FAULT_UNREADABLE;
+    if (is_unreadable || (!row->is_selected && control_encryption_is_exposed(row))) {
+        c->left++;
+        fail("node %u: disk%u %s", node, index,
+             is_unreadable ? "cannot be read, and may be in the clear"
+                           : "is in the clear, but the node does not use it");
+        return 0;
+    }
     if (!row->is_selected || (!control_encryption_is_exposed(row) && !(c->renews && state == PARTITION_ENCRYPTED)))
         return 0;
     c->found++;
@@ -250,8 +261,9 @@ static int handle_node(struct conversion *c, uint32_t node)
     return 0;
 }
 
-static int select_nodes(struct rollout *r)
+static int select_nodes(struct conversion *c)
 {
+    struct rollout *r = &c->rollout;
     const struct survey *s = &r->survey;
     const bool takes_all = node_set_is_empty(&r->pending);
     survey_take(&r->survey);
@@ -260,6 +272,8 @@ static int select_nodes(struct rollout *r)
             return fail("node %u is not a member; `nodes` lists them", node);
     for (const struct cluster_node *n = s->nodes->rows; n < s->nodes->rows + s->nodes->count; n++) {
         r->voters += n->voter;
+        if (n->voter && n->durable)
+            c->logs++;
         if (takes_all && survey_is_member(s, n->node))
             node_set_add(&r->pending, n->node);
     }
@@ -286,7 +300,7 @@ static int handle_nodes(struct conversion *c)
     sched_node_ranges_write(&r->skipped, list);
     if (list[0])
         fail("some nodes are not ready; when they are, run `nodes encrypt %s`", list);
-    if ((includes_self && handle_node(c, r->self)) || list[0])
+    if ((includes_self && handle_node(c, r->self)) || list[0] || c->left)
         return 1;
     if (!c->found)
         puts("No disk is in the clear.");
@@ -309,7 +323,7 @@ int encrypt_run(int argc, char **argv)
     for (char **word = parsed.operands; *word; word++)
         if (control_node_set_parse(control(), *word, &c.rollout.pending))
             return fail("%s", control()->error);
-    if (select_nodes(&c.rollout) || (!c.is_dry && rollout_begin(&c.rollout)))
+    if (select_nodes(&c) || (!c.is_dry && rollout_begin(&c.rollout)))
         return 1;
     if (!c.is_dry)
         control_event_report_command(0, argc, argv);

@@ -21,7 +21,11 @@ static void warn_of_disk(uint32_t index)
                index);
     else if (state == PARTITION_DAMAGED)
         printf("WARNING     disk%u has lost its key, or was encrypted by a later release\n", index);
-    else if (node.disks[index].has_failed_wipe)
+    else if (node.disks[index].faults & DISK_FAULT_UNREADABLE)
+        printf("WARNING     disk%u cannot be read\n", index);
+    else if (node.disks[index].faults & DISK_FAULT_HEADER)
+        printf("WARNING     disk%u cannot be updated, and may still have an earlier cluster key\n", index);
+    else if (node.disks[index].faults & DISK_FAULT_WIPE)
         printf("WARNING     disk%u cannot be overwritten, and still holds data in the clear\n", index);
 }
 
