@@ -137,9 +137,14 @@ static struct merit merit_of_group(const struct lacp *l, const struct lacp_port 
     return (struct merit){in_sync_mbps, all_mbps, is_in_use};
 }
 
+/* A switch without LACP may forward on one port only, and the link that booted the machine is known to work. So
+ * it takes over when it is ready, unless it has failed in that role. */
 static struct merit merit_alone(const struct lacp *l, const struct lacp_port *p)
 {
-    return (struct merit){p->role == ROLE_ALONE, index_of(l, p) == l->preferred_port, p->mbps};
+    const bool is_preferred = index_of(l, p) == l->preferred_port, is_alone = p->role == ROLE_ALONE;
+    if (l->mode == LACP_OFF || l->has_failed_over)
+        return (struct merit){is_alone, is_preferred, p->mbps};
+    return (struct merit){is_preferred, is_alone, p->mbps};
 }
 
 /* A port of the group to use, or else the port that works alone, or NULL. */
@@ -250,6 +255,8 @@ struct lacp_update lacp_step(struct lacp *l, const struct lacp_event *event, uin
         pass_time(p, now_ms);
     const struct lacp_port *chosen = choose(l);
     for (struct lacp_port *p = l->ports; p < l->ports + BOND_LINKS_MAX; p++) {
+        if (p->role == ROLE_ALONE && p->hears == HEARS_DISABLED && index_of(l, p) == l->preferred_port)
+            l->has_failed_over = true;
         p->role = role_of(l, p, chosen);
         update_port(l, p, now_ms, &update);
     }

@@ -69,6 +69,7 @@ struct lacp {
     uint64_t system;
     uint32_t preferred_port; /* to work alone */
     uint32_t distributing;
+    bool has_failed_over; /* the preferred port has lost its link while it worked alone */
     struct lacp_port ports[BOND_LINKS_MAX];
 };
 

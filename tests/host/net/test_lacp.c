@@ -205,6 +205,17 @@ static void test_without_a_partner_one_link_works_alone(void)
     CHECK(last.distributing == 4 && bond.ports[0].role == ROLE_NO_PARTNER);
 }
 
+static void test_without_a_partner_the_link_that_booted_is_used(void)
+{
+    start(LACP_FAST, 2);
+    pull(bond.preferred_port);
+    pass(10000);
+    CHECK_EQUAL(bond.ports[1 - bond.preferred_port].role, ROLE_ALONE);
+    plug(bond.preferred_port, 1000);
+    pass(10000);
+    CHECK_EQUAL(bond.ports[bond.preferred_port].role, ROLE_ALONE);
+}
+
 static void test_the_bonds_own_frames_are_no_partner(void)
 {
     start(LACP_FAST, 2);
@@ -317,6 +328,7 @@ int main(void)
     RUN(test_other_keys_and_individual_ports_do_not_aggregate);
     RUN(test_a_slower_link_stands_by);
     RUN(test_without_a_partner_one_link_works_alone);
+    RUN(test_without_a_partner_the_link_that_booted_is_used);
     RUN(test_the_bonds_own_frames_are_no_partner);
     RUN(test_active_and_backup_neither_speaks_nor_listens);
     RUN(test_frames);
