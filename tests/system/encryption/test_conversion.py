@@ -76,6 +76,20 @@ def test_a_conversion_waits_for_an_absent_voter_and_survives_a_power_cut(start):
     assert data_key() not in (before, None)
 
 
+def test_a_data_disk_rejoins_before_the_next_one_leaves(start, tmp_path):
+    disks = attach(tmp_path, "second", 64 << 20) + attach(tmp_path, "third", 64 << 20)
+    cluster = start(nodes=3, diskless=[2, 3], disk_size=64 << 20, node_settings={"1": {"extra": disks}})
+    cluster.wait_quorum((1, 2, 3), HANG_S)
+    store_markers(cluster)
+    run(cluster, 1, "disk init --yes second && disk init --yes third")
+    cluster.wait_until(lambda: "healthy, 3 replicas" in run(cluster, 1, "fs status"), "all disks have joined", HANG_S)
+    assert cluster.exec(1, "run --job --name own --node 1 nodes encrypt 1 && job wait own", limit=HANG_S).status != 0
+    said = cluster.exec(2, "nodes encrypt", limit=CONVERSION_S)
+    assert said.status == 1 and said.text.count("is encrypted") == 2 and "fewer than 3 voters on disks" in said.text, said
+    assert "healthy, 3 replicas" in run(cluster, 1, "fs status") and states(cluster, 1) == ["clear", "encrypted", "encrypted"]
+    check_markers(cluster, 2)
+
+
 def test_a_disk_that_cannot_be_converted_is_named(start, tmp_path):
     cluster = start(nodes=1, conf=[*ENCRYPTED, (0, "disk = serial:shoal-log")],
                     node_settings={"1": {"extra": attach(tmp_path, "unused", 64 << 20)}}, power=False)

@@ -338,6 +338,8 @@ int disk_erase_run(const char *name, bool yes, bool force)
     const err_t err = disks_erase(server, DEADLINE_NEVER, (uint32_t)(row - rows), row->serial);
     if (err != E_OK)
         return fail("%s may still have its keys: %s", name_of(row).bytes, os_error_text(err));
+    if (row->in_use)
+        (void)control_storage_scan(); /* so that the file server misses the disk at once */
     printf("The keys of %s are destroyed.\n", name_of(row).bytes);
     return 0;
 }

@@ -50,6 +50,8 @@ static void report_trouble(struct disk *disk)
     const char *trouble = trouble_of(disk);
     if (trouble && trouble != disk->trouble)
         disk_report(LOG_SEVERITY_ERROR, disk, trouble);
+    if (!trouble && disk->trouble && has_state(disk, PARTITION_ENCRYPTED))
+        disk_report(LOG_SEVERITY_INFO, disk, "has been unlocked");
     disk->trouble = trouble;
 }
 

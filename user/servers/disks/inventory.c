@@ -70,9 +70,9 @@ err_t inventory_open(const struct disk *disk, struct extent extent, handle_t *bl
 static void probe(struct disk *disk)
 {
     struct volume *v = &disk->volume;
-    const uint64_t deadline = v->medium.read_deadline = os_deadline_ms(PROBE_MS);
+    const uint64_t deadline = v->medium.deadline = os_deadline_ms(PROBE_MS);
     volume_probe(v);
-    v->medium.read_deadline = 0;
+    v->medium.deadline = 0;
     if (os_clock(CLOCK_ID_MONOTONIC_NS) < deadline) {
         disk->stalls = 0;
         return;

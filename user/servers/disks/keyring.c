@@ -15,7 +15,7 @@
 #define NO_KEY_YET   1u /* for cluster.disk_keys, where 0 would say that there are no encrypted disks */
 
 enum { ANSWER_MS = 5000, CHAIN_MAX = 4096 /* rotations; it also ends a cycle */ };
-enum { READ_MS = 10000, LOCKED_MS = 10000, FAILED_MS = 60000 };
+enum { UPDATE_MS = 20000, LOCKED_MS = 10000, FAILED_MS = 60000 };
 
 static struct disk_keys keys;
 static uint64_t on_disks = NO_KEY_YET;
@@ -132,10 +132,10 @@ static err_t update_disk(struct disk *disk, bool is_all_due)
         const bool is_due = is_all_due || (is_rested && (!p->is_current || is_stuck));
         if (p->state <= PARTITION_CLEAR || !is_due)
             continue;
-        v->medium.read_deadline = os_deadline_ms(READ_MS);
+        v->medium.deadline = os_deadline_ms(UPDATE_MS);
         if (partition_update(p, &v->medium, v->gpt.partitions[role], &keys) != E_OK)
             err = E_IO;
-        v->medium.read_deadline = 0;
+        v->medium.deadline = 0;
         if (err != E_OK)
             disk->retry_keys_at = os_deadline_ms(FAILED_MS);
         else if (p->state == PARTITION_LOCKED || p->state == PARTITION_DAMAGED)

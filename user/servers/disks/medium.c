@@ -20,9 +20,14 @@ static const struct os_memory *buffer(void)
     return &memory;
 }
 
+static uint64_t deadline_of(const struct medium *m)
+{
+    return m->deadline ? m->deadline : os_deadline_ms(TIMEOUT_MS + m->recovery_ms);
+}
+
 err_t medium_read(const struct medium *m, uint64_t offset, void *to, uint32_t bytes)
 {
-    const uint64_t deadline = m->read_deadline ? m->read_deadline : os_deadline_ms(TIMEOUT_MS + m->recovery_ms);
+    const uint64_t deadline = deadline_of(m);
     if (os_clock(CLOCK_ID_MONOTONIC_NS) >= deadline)
         return E_TIMED_OUT;
     err_t err = block_read(m->block, deadline, offset / BLOCK_SECTOR, buffer()->handle, 0, bytes);
@@ -35,13 +40,12 @@ err_t medium_write(const struct medium *m, uint64_t offset, const void *from, ui
 {
     ASSERT(bytes <= MEDIUM_IO_MAX);
     memcpy(buffer()->at, from, bytes);
-    return block_write(m->block, os_deadline_ms(TIMEOUT_MS + m->recovery_ms), offset / BLOCK_SECTOR, buffer()->handle,
-                       0, bytes);
+    return block_write(m->block, deadline_of(m), offset / BLOCK_SECTOR, buffer()->handle, 0, bytes);
 }
 
 err_t medium_flush(const struct medium *m)
 {
-    return block_flush(m->block, os_deadline_ms(TIMEOUT_MS + m->recovery_ms));
+    return block_flush(m->block, deadline_of(m));
 }
 
 err_t medium_health_page(const struct medium *m, uint32_t page, uint8_t to[DISK_PAGE_BYTES])

@@ -10,9 +10,9 @@
 struct medium {
     handle_t block;
     uint64_t bytes;
-    uint32_t sector_bytes;  /* a power of two from 512 to SECTOR_MAX */
-    uint32_t recovery_ms;   /* see block.recovery */
-    uint64_t read_deadline; /* for all reads together; 0: each has its own */
+    uint32_t sector_bytes; /* a power of two from 512 to SECTOR_MAX */
+    uint32_t recovery_ms;  /* see block.recovery */
+    uint64_t deadline;     /* for all requests together; 0: each has its own */
 };
 
 /* Offsets and lengths are in bytes and are multiples of the sector size. Lengths are at most MEDIUM_IO_MAX. */

@@ -8,6 +8,8 @@
 #include <base/try.h>
 #include <control/cluster.h>
 #include <idl/disks.h>
+#include <idl/fs.h>
+#include <shoal/fd.h>
 
 #define ROWS_MS       500u /* for which other callers of this server may have to wait */
 #define CONVERT_MS    60000u
@@ -47,6 +49,18 @@ static err_t convert(uint32_t index, bool only_checks, const char *serial)
     return err;
 }
 
+/* An idle store would count as a replica for another minute. */
+static err_t convert_data_disk(uint32_t index, const char *serial)
+{
+    handle_t files;
+    const err_t err = convert(index, false, serial);
+    if (shoal_data_service(&files) == E_OK) {
+        (void)fs_scan(files, os_deadline_ms(ANSWER_MS));
+        os_handle_close(files);
+    }
+    return err;
+}
+
 err_t encryption_handle_convert(struct request *r, const struct node_encrypt_in *in, struct node_encrypt_out *out)
 {
     const void *rows;
@@ -63,7 +77,7 @@ err_t encryption_handle_convert(struct request *r, const struct node_encrypt_in 
     if (bytes == 0)
         return E_NOT_FOUND;
     if (((const struct disk_encryption *)rows)->states[DISK_ROLE_LOG] == PARTITION_NONE)
-        return convert(in->index, false, in->serial);
+        return convert_data_disk(in->index, in->serial);
     log_disk.index = in->index;
     log_disk.undrains = in->undrains;
     strcpy(log_disk.serial, in->serial);

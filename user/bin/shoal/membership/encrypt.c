@@ -4,7 +4,7 @@
  *    else with its whole node as with `nodes drain`. Whatever those refuse is refused here.
  * 2. The node is drained for the moment of the change, since its tasks may have scratch files on the disk.
  * 3. The disk with the log comes last on its node, and costs a reboot. The node returns with an empty log.
- * 4. The next disk waits until this one is encrypted, /data is healthy and all voters are back.
+ * 4. The next disk waits until this one is encrypted and back in /data, /data is healthy and all voters are back.
  * 5. The node that runs the command comes last. The command keeps no state, and can be run again at any point. */
 #include "../shoal.h"
 #include "rollout.h"
@@ -21,6 +21,7 @@
 #include <os/syscall.h>
 #include <shoal/fd.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #define CALL_MS    150000u /* longer than the node server waits for its disks */
@@ -40,6 +41,7 @@ struct disk {
     struct disk_encryption row;
     char name[FS_DISK_NAME_BYTES]; /* as in `fs status` */
     bool leaves_with_node;         /* its store */
+    bool was_in_roster;
 };
 
 static uint64_t patience(const struct conversion *c)
@@ -79,47 +81,67 @@ static int ask_node(const struct disk *d, bool only_checks, bool undrains)
 
 /* ---- the store ---- */
 
+static struct control_storage report;
+
+/* By a new report, which does not name a node's only store. */
+static bool has_store(const struct disk *d, enum fs_store_state state)
+{
+    if (control_storage_read(control(), &report))
+        report.status = (struct fs_status){.health = FS_UNAVAILABLE};
+    for (uint32_t i = 0; i < report.status.store_count; i++) {
+        const bool is_named = !strcmp(report.disks[i], d->name) || (d->leaves_with_node && !report.disks[i][0]);
+        if (report.stores[i].node == d->node && is_named && report.stores[i].state == state)
+            return true;
+    }
+    return false;
+}
+
 static int release_store(struct disk *d)
 {
     const enum partition_state data = d->row.states[DISK_ROLE_DATA];
     handle_t server;
     if (data != PARTITION_CLEAR && data != PARTITION_ENCRYPTED)
         return 0;
+    d->was_in_roster = has_store(d, FS_STORE_UP);
     err_t err = shoal_data_service(&server);
     if (!err) {
         err = fs_drain(server, DEADLINE_NEVER, d->node, false, d->name, shoal_cluster());
         os_handle_close(server);
     }
     d->leaves_with_node = err == E_NOT_FOUND || err == E_BUSY; /* it is the node's only one, or has its only replica */
-    if (d->leaves_with_node)
+    if (d->leaves_with_node) {
+        d->was_in_roster = has_store(d, FS_STORE_UP);
         return control_storage_release(control(), d->node, FS_DEPART_DRAIN) ? fail("%s", control()->error) : 0;
+    }
     if (err == E_FULL)
         return fail("node %u: the other stores lack the space for the data of disk%u", d->node, d->index);
     if (err)
         return fail("node %u: cannot drain disk%u: %s", d->node, d->index, control_storage_error_text(err));
-    printf("node %u: copying the data of disk%u to the other stores\n", d->node, d->index);
+    printf("node %u: moving the data off disk%u. If this command stops, `fs drain --undo %u %s` brings it back\n",
+           d->node, d->index, d->node, d->name);
     return 0;
 }
 
 /* A copy may take any time; the limit is for a state in which none is running. */
-static int await_spare_store(const struct conversion *c, const struct disk *d)
+static bool await_store(const struct conversion *c, const struct disk *d, enum fs_store_state state)
 {
-    static struct control_storage report;
-    const enum partition_state data = d->row.states[DISK_ROLE_DATA];
-    if (d->leaves_with_node || (data != PARTITION_CLEAR && data != PARTITION_ENCRYPTED))
-        return 0;
     uint64_t deadline = patience(c);
-    do {
-        if (control_storage_read(control(), &report))
-            continue;
-        for (uint32_t i = 0; i < report.status.store_count; i++)
-            if (report.stores[i].node == d->node && !strcmp(report.disks[i], d->name) &&
-                report.stores[i].state == FS_STORE_SPARE)
-                return 0;
+    while (!has_store(d, state)) {
         if (report.status.health == FS_REPAIRING)
             deadline = patience(c);
-    } while (rollout_keep_waiting(deadline));
-    return fail("node %u: /data still needs disk%u; see `fs status`, and `fs drain --undo`", d->node, d->index);
+        if (!rollout_keep_waiting(deadline))
+            return false;
+    }
+    return true;
+}
+
+static int await_spare_store(const struct conversion *c, const struct disk *d)
+{
+    const enum partition_state data = d->row.states[DISK_ROLE_DATA];
+    if (d->leaves_with_node || (data != PARTITION_CLEAR && data != PARTITION_ENCRYPTED) ||
+        await_store(c, d, FS_STORE_SPARE))
+        return 0;
+    return fail("node %u: /data still needs disk%u; see `fs status`", d->node, d->index);
 }
 
 static int empty_disk(struct conversion *c, struct disk *d, uint32_t role)
@@ -194,6 +216,12 @@ static int convert_disk(struct conversion *c, struct disk *d)
 {
     struct rollout *r = &c->rollout;
     const bool has_log = d->row.states[DISK_ROLE_LOG] != PARTITION_NONE;
+    if (d->node == r->self && getenv("SHOAL_JOB"))
+        return fail("node %u runs this job, and would wait for it; run `nodes encrypt %u` elsewhere", d->node, d->node);
+    if (!has_log && r->voters < VOTERS_MIN)
+        return fail(
+            "node %u cannot be drained with fewer than 3 voters; add nodes, or restore a backup into a new cluster",
+            d->node);
     if (has_log && c->logs < VOTERS_MIN)
         return fail("node %u: disk%u holds its log, and with fewer than 3 voters on disks the cluster needs that; add "
                     "nodes, or "
@@ -213,7 +241,11 @@ static int convert_disk(struct conversion *c, struct disk *d)
         return 1;
     if (has_log && d->node == r->self)
         return 0;
-    return rollout_restore_role(d->node, role) || await_encryption(c, d);
+    if (rollout_restore_role(d->node, role) || await_encryption(c, d))
+        return 1;
+    if (d->was_in_roster && role != CLUSTER_MEMBERS_DRAIN && !await_store(c, d, FS_STORE_UP))
+        printf("node %u: disk%u has not rejoined /data; see `fs status`\n", d->node, d->index);
+    return rollout_await_redundancy(r, d->node);
 }
 
 /* ---- all disks ---- */

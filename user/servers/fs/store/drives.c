@@ -69,6 +69,16 @@ err_t drives_scan(struct fs *fs)
     return err;
 }
 
+void drives_test(struct fs *fs)
+{
+    EACH_DRIVE (drive, fs) {
+        if (!drive->replica.store)
+            continue;
+        drive->replica.store->is_suspect = true;
+        host_wake(&drive->replica.arrived);
+    }
+}
+
 static void scan_task(struct fs *fs, void *unused)
 {
     for (err_t err = E_AGAIN;;) {

@@ -104,13 +104,16 @@ err_t medium_discard(struct store *s, uint64_t block, uint64_t blocks)
 
 uint64_t medium_test_read_due_at(const struct store *s)
 {
-    return s->format && !s->in_memory ? s->last_transfer + IDLE_TIME : DEADLINE_NEVER;
+    if (!s->format || s->in_memory)
+        return DEADLINE_NEVER;
+    return s->is_suspect ? 0 : s->last_transfer + IDLE_TIME;
 }
 
 /* A random block is unlikely to be in the disk's cache. It may be unused, so a bad sector is left to the scrub. */
 void medium_test_read(struct store *s)
 {
     uint8_t *block = allocate(BLOCK_BYTES);
+    s->is_suspect = false;
     (void)medium_read(s, host_random() % (s->bytes / BLOCK_BYTES), block, 1);
     release(block);
 }

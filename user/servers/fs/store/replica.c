@@ -356,7 +356,7 @@ static void replica_task(struct fs *fs, void *argument)
         const uint64_t wake_at =
             smaller(smaller(sync_at, discards_due_at(s)), smaller(ledger_due_at(s), medium_test_read_due_at(s)));
         while (!drive->replica.inbox.first && !drive->replica.background.first && !scratch_is_due(drive) &&
-               host_now() < smaller(wake_at, deferred_due_at(drive)))
+               host_now() < medium_test_read_due_at(s) && host_now() < smaller(wake_at, deferred_due_at(drive)))
             host_wait(&drive->replica.arrived, smaller(wake_at, deferred_due_at(drive)));
         if (host_now() >= sync_at) {
             store_sync(s);

@@ -118,6 +118,7 @@ struct store {
     struct format2 *v2;
     struct store_state state;
     uint64_t durable_stamp;
+    bool is_suspect;        /* its disk may have been erased, so a test read is due */
     uint64_t last_transfer; /* when it ended; I/O workers do not count */
     uint32_t doubts_raised; /* rises with each new doubt and each mount */
     bool in_memory, failed;

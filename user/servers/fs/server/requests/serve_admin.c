@@ -63,6 +63,7 @@ static err_t on_scan(struct request *r, const struct fs_scan_in *in, struct fs_s
     const struct store *first = the_fs.drives[0].replica.store;
     if (!first)
         return E_OK;
+    drives_test(&the_fs);
     err_t err = E_BUSY;
     if (!first->in_memory)
         err = drives_scan(&the_fs);
