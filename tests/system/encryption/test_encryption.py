@@ -69,10 +69,11 @@ def test_the_locked_disk_of_another_cluster_is_left_alone(start, tmp_path):
     cluster = start(nodes=1, conf=ENCRYPTED, node_settings={"1": {"extra": attach(tmp_path, "stray")}})
     wait_status(cluster, 1, "^WARNING +disk1 is encrypted under another cluster key")
     assert not cluster.has_quorum(1)[0] and (tmp_path / "stray").read_bytes() == image_of(other, 1)
-    run(cluster, 1, "disk init --yes --data-only stray")
+    run(cluster, 1, "disk erase --yes stray")
     cluster.restart(1)
     cluster.wait_quorum([1], HANG_S)
     store_markers(cluster)
+    run(cluster, 1, "disk init --yes stray")
     wait_whole(cluster, nodes=1, stores=2)
 
 
