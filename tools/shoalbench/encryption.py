@@ -41,5 +41,5 @@ def measure() -> Iterator[Row]:
     clear, encrypted = cost_of_a_round("off"), cost_of_a_round("on")
     fleet.log(f"{encrypted} against {clear}")
     for name in COUNTERS:
-        yield Row(f"Further {name} for a new file and a key, with encryption", max(round(encrypted[name] - clear[name], 1), 0),
+        yield Row(f"Further {name} for a new file and a key, with encryption", max(0, round(encrypted[name] - clear[name], 1)),
                   "at most", 0, kind=Kind.CHECK)

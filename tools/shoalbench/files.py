@@ -145,7 +145,7 @@ def compare_delays(mebibytes: int, with_peer: bool) -> Iterator[Row]:
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--only", choices=("peer", "small", *small_files.PARTS, "scale", "backup", "snapshots", "delay",
-                                           "shared", "writers", "write-back", "laggards"),
+                                           "shared", "writers", "write-back", "laggards", "encryption"),
                         help="`small` has the parts " + ", ".join(small_files.PARTS))
     parser.add_argument("--release", default=os.path.join(paths.build_folder(), "release-0.2", "build"),
                         help="the build folder of release 0.2")
