@@ -78,8 +78,7 @@ uint64_t encryption_update(void)
     if (failed && failed->retry_keys_at > os_deadline_ms(0))
         disk_report(LOG_SEVERITY_ERROR, failed, "has an encrypted partition whose header could not be updated");
     keyring_confirm();
-    EACH_DISK(d)
-    {
+    EACH_DISK (d) {
         report_trouble(d);
         take_up_log(d);
     }
@@ -105,8 +104,8 @@ static err_t why_closed(const struct disk *disk, enum disk_role role)
 
 err_t encryption_why_closed(enum disk_role role)
 {
-    EACH_DISK(d)
-    TRY(why_closed(d, role));
+    EACH_DISK (d)
+        TRY(why_closed(d, role));
     return E_OK;
 }
 
@@ -120,9 +119,9 @@ void encryption_note_refused_log(void)
 struct disk *encryption_next_to_wipe(void)
 {
     for (uint32_t role = 0; role < DISK_ROLES; role++)
-        EACH_DISK(d)
-    if (state_of(d, role) == PARTITION_WIPING)
-        return d;
+        EACH_DISK (d)
+            if (state_of(d, role) == PARTITION_WIPING)
+                return d;
     return NULL;
 }
 

@@ -80,8 +80,7 @@ bool disk_key_find_earlier(const struct disk_keys *from, uint64_t id, struct dis
 
 bool keyring_is_needed(void)
 {
-    EACH_DISK(d)
-    {
+    EACH_DISK (d) {
         if (disk_is_selected(d) &&
             (d->volume.gpt.is_encrypted[DISK_ROLE_LOG] || d->volume.gpt.is_encrypted[DISK_ROLE_DATA]))
             return true;
@@ -150,16 +149,15 @@ const struct disk *keyring_update(void)
     const struct disk *failed = NULL;
     if (!keyring_has_keys() || !xts_is_supported())
         return NULL;
-    EACH_DISK(d)
-    if (disk_is_selected(d) && update_disk(d, have_changed) != E_OK)
-        failed = d;
+    EACH_DISK (d)
+        if (disk_is_selected(d) && update_disk(d, have_changed) != E_OK)
+            failed = d;
     return failed;
 }
 
 static bool has_stale_log(void)
 {
-    EACH_DISK(d)
-    {
+    EACH_DISK (d) {
         const struct partition *log = &d->volume.partitions[DISK_ROLE_LOG];
         if (disk_is_selected(d) && log->state == PARTITION_ENCRYPTED && !log->is_current)
             return true;

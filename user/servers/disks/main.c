@@ -31,9 +31,9 @@ static bool has_partition(const struct disk *disk, enum disk_role role)
 /* One that is there, but may not be open. The disk `except` does not count. */
 static bool node_has_partition(enum disk_role role, const struct disk *except)
 {
-    EACH_DISK(d)
-    if (has_partition(d, role) && (!except || d != except))
-        return true;
+    EACH_DISK (d)
+        if (has_partition(d, role) && (!except || d != except))
+            return true;
     return false;
 }
 
@@ -45,35 +45,35 @@ static bool is_open(const struct disk *disk, enum disk_role role)
 
 static struct disk *with_open_partition(enum disk_role role, uint32_t index)
 {
-    EACH_DISK(d)
-    if (is_open(d, role) && index-- == 0)
-        return d;
+    EACH_DISK (d)
+        if (is_open(d, role) && index-- == 0)
+            return d;
     return NULL;
 }
 
 static struct disk *with_content(enum disk_content content)
 {
-    EACH_DISK(d)
-    if (disk_is_selected(d) && d->volume.content == content)
-        return d;
+    EACH_DISK (d)
+        if (disk_is_selected(d) && d->volume.content == content)
+            return d;
     return NULL;
 }
 
 /* One that is locked may be another cluster's, and is left as it is. */
 static struct disk *next_to_check(void)
 {
-    EACH_DISK(d)
-    if (d->volume.content == DISK_CHECKING && is_open(d, DISK_ROLE_LOG))
-        return d;
+    EACH_DISK (d)
+        if (d->volume.content == DISK_CHECKING && is_open(d, DISK_ROLE_LOG))
+            return d;
     return NULL;
 }
 
 /* A disk that will get a data partition, other than `except`. */
 static bool is_checking(const struct disk *except)
 {
-    EACH_DISK(d)
-    if (d->volume.content == DISK_CHECKING && has_partition(d, DISK_ROLE_LOG) && (!except || d != except))
-        return true;
+    EACH_DISK (d)
+        if (d->volume.content == DISK_CHECKING && has_partition(d, DISK_ROLE_LOG) && (!except || d != except))
+            return true;
     return false;
 }
 
@@ -137,9 +137,9 @@ static void update_and_schedule(void)
 static void prepare_disks(void)
 {
     inventory_refresh();
-    EACH_DISK(d)
-    if (disk_is_selected(d) && d->stalls && !node_has_partition(DISK_ROLE_LOG, NULL))
-        inventory_await(d);
+    EACH_DISK (d)
+        if (disk_is_selected(d) && d->stalls && !node_has_partition(DISK_ROLE_LOG, NULL))
+            inventory_await(d);
     for (struct disk *d = inventory.disks; d < inventory.disks + inventory.count && needs_log(); d++)
         if (disk_is_selected(d) && d->volume.content == DISK_UNPARTITIONED &&
             d->volume.medium.bytes >= volume_bytes_min(true, selection_encrypts()))

@@ -96,6 +96,8 @@ static void undrain(uint32_t node)
         if (cluster_members(shoal_cluster(), os_deadline_ms(ANSWER_MS), CLUSTER_MEMBERS_ADD, node, &refused, words) ||
             refused)
             usleep(UNDRAIN_US);
+    if (refused)
+        os_log_error("node: this node stays drained; run `nodes undrain %u` after its reboot", node);
 }
 
 void encryption_convert_log_disk(uint32_t own_node)

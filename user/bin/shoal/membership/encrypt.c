@@ -224,8 +224,7 @@ static int convert_disk(struct conversion *c, struct disk *d)
             d->node);
     if (has_log && c->logs < VOTERS_MIN)
         return fail("node %u: disk%u holds its log, and with fewer than 3 voters on disks the cluster needs that; add "
-                    "nodes, or "
-                    "restore a backup into a new cluster",
+                    "nodes, or restore a backup into a new cluster",
                     d->node, d->index);
     if (ask_node(d, true, false) || rollout_await_redundancy(r, d->node))
         return 1;
