@@ -1,6 +1,7 @@
 """Encrypted disks: what their images show, and how nodes meet wrong, new and lost keys."""
 import json
 import os
+import pathlib
 import re
 
 import decrypt_partition
@@ -75,6 +76,22 @@ def test_the_locked_disk_of_another_cluster_is_left_alone(start, tmp_path):
     store_markers(cluster)
     run(cluster, 1, "disk init --yes stray")
     wait_whole(cluster, nodes=1, stores=2)
+
+
+def test_a_node_that_has_lost_its_key_starts_again_on_its_locked_disk(start):
+    cluster = marked_cluster(start, nodes=3)
+    cluster.kill(3)
+    other = marked_cluster(start, nodes=1)
+    other.kill(1)
+    pathlib.Path(cluster.folder, "node3", "disk.img").write_bytes(image_of(other, 1))
+    cluster.restart(3)
+    wait_status(cluster, 3, "^WARNING +disk0 is encrypted under another cluster key")
+    run(cluster, 3, "disk init --yes disk0")
+    cluster.restart(3)
+    cluster.wait_quorum([1, 2, 3], HANG_S)
+    wait_whole(cluster, nodes=3, stores=3)
+    check_markers(cluster, 3)
+    assert json.loads(run(cluster, 3, "disk list --json"))[0]["encryption"] == "encrypted"
 
 
 def test_a_disk_that_was_added_after_a_rotation_opens_after_the_log(start, tmp_path):

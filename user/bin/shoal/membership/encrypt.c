@@ -33,7 +33,6 @@ struct conversion {
     bool is_dry;
     uint32_t found; /* disks to convert */
     uint32_t left;  /* disks that are or may be in the clear, and cannot be converted */
-    uint32_t logs;  /* of voters, on disks */
 };
 
 struct disk {
@@ -212,6 +211,27 @@ static int await_encryption(const struct conversion *c, const struct disk *d)
     return 0;
 }
 
+/* The count follows the latest survey, since other admins can change the voters during a long conversion. */
+static uint32_t voters_on_disks(const struct survey *s)
+{
+    uint32_t count = 0;
+    for (const struct cluster_node *n = s->nodes->rows; n < s->nodes->rows + s->nodes->count; n++)
+        if (n->voter && n->durable)
+            count++;
+    return count;
+}
+
+/* A disk may stay spare, because another one can have taken its place meanwhile. */
+static int await_return_of_store(const struct conversion *c, const struct disk *d)
+{
+    if (await_store(c, d, FS_STORE_UP))
+        return 0;
+    if (!has_store(d, FS_STORE_SPARE))
+        return fail("node %u: disk%u is encrypted, but has not rejoined /data; see `fs status`", d->node, d->index);
+    printf("node %u: disk%u is now a spare disk of /data\n", d->node, d->index);
+    return 0;
+}
+
 static int convert_disk(struct conversion *c, struct disk *d)
 {
     struct rollout *r = &c->rollout;
@@ -222,7 +242,7 @@ static int convert_disk(struct conversion *c, struct disk *d)
         return fail(
             "node %u cannot be drained with fewer than 3 voters; add nodes, or restore a backup into a new cluster",
             d->node);
-    if (has_log && c->logs < VOTERS_MIN)
+    if (has_log && voters_on_disks(&r->survey) < VOTERS_MIN)
         return fail("node %u: disk%u holds its log, and with fewer than 3 voters on disks the cluster needs that; add "
                     "nodes, or restore a backup into a new cluster",
                     d->node, d->index);
@@ -242,8 +262,8 @@ static int convert_disk(struct conversion *c, struct disk *d)
         return 0;
     if (rollout_restore_role(d->node, role) || await_encryption(c, d))
         return 1;
-    if (d->was_in_roster && role != CLUSTER_MEMBERS_DRAIN && !await_store(c, d, FS_STORE_UP))
-        printf("node %u: disk%u has not rejoined /data; see `fs status`\n", d->node, d->index);
+    if (d->was_in_roster && role != CLUSTER_MEMBERS_DRAIN && await_return_of_store(c, d))
+        return 1;
     return rollout_await_redundancy(r, d->node);
 }
 
@@ -303,8 +323,6 @@ static int select_nodes(struct conversion *c)
             return fail("node %u is not a member; `nodes` lists them", node);
     for (const struct cluster_node *n = s->nodes->rows; n < s->nodes->rows + s->nodes->count; n++) {
         r->voters += n->voter;
-        if (n->voter && n->durable)
-            c->logs++;
         if (takes_all && survey_is_member(s, n->node))
             node_set_add(&r->pending, n->node);
     }
