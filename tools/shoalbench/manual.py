@@ -1,12 +1,14 @@
 """The tables of RESULTS.md, docs/reference/performance.md and the README. tools/check/reference.py puts them in place."""
+import math
 from pathlib import Path
 
 from . import figures, highlights
 from .figures import Record
-from .row import COLUMNS
+from .row import COLUMNS, Row, number
 
 MISSED = "**missed**"
 ALIGNMENTS = ("---", "---", "--:", "--:", "--:", "---", "---")
+LARGER_UNITS = {"µs": "ms", "ms": "s"}  # each is a thousand times the other
 
 
 def markdown(rows: list[list[str]]) -> str:
@@ -44,8 +46,32 @@ def table(top: Path, *wanted: str) -> str:
     return f"{markdown(rows)}\n{origins(records)}"
 
 
+def in_fitting_unit(row: Row) -> Row:
+    """Gives a time in the largest unit in which Shoal's result is at least 1."""
+    measure, _, unit = row.name.rpartition(", ")
+    if unit not in LARGER_UNITS or row.value is None or row.value < 1000:
+        return row
+    target = row.target if row.target is None or row.relation.startswith("ratio ") else row.target / 1000
+    return in_fitting_unit(row._replace(name=f"{measure}, {LARGER_UNITS[unit]}", value=row.value / 1000, target=target,
+                                        linux=None if row.linux is None else row.linux / 1000))
+
+
+def three_digits(value: float | None) -> str:
+    if value is None:
+        return ""
+    rounded = float(f"{value:.3g}")
+    return f"{number(rounded / 1e6)} million" if 1e6 <= rounded < math.inf else number(rounded)
+
+
+def summary_cells(row: Row) -> list[str]:
+    """One for each of COLUMNS. The goal is judged by the exact figure."""
+    shown = in_fitting_unit(row)
+    return [shown.name, three_digits(shown.value) or "–", three_digits(shown.linux), three_digits(shown.ratio()), "",
+            shown.verdict(MISSED)]
+
+
 def selection(top: Path, name: str) -> str:
-    return markdown([["", *row.cells("", MISSED)] for row in highlights.rows(figures.read(top), name)])
+    return markdown([["", *summary_cells(row)] for row in highlights.rows(figures.read(top), name)])
 
 
 def goals(top: Path) -> str:

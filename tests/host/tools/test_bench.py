@@ -1,7 +1,8 @@
-"""What `make bench` counts as a fail-over."""
+"""What `make bench` counts as a fail-over, and how the manual shows a figure."""
 import pytest
 
-from shoalbench import failover
+from shoalbench import failover, manual
+from shoalbench.row import Row
 
 TIMERS = failover.Timers("20/200")
 
@@ -19,3 +20,12 @@ def test_cuts_that_missed_are_made_again_and_not_for_ever():
     assert failover.collect(2, lambda _: next(gaps), "test", TIMERS) == [200, 300]
     with pytest.raises(RuntimeError, match="0 of 6"):
         failover.collect(2, lambda _: None, "test", TIMERS)
+
+
+@pytest.mark.parametrize("row, cells", [
+    (Row("Put, µs", 965_983, "ratio at most", 1, 3_959_908), ["Put, ms", "966", "3,960", "0.244", "", "ratio at most 1"]),
+    (Row("Pause, µs", 2_000_400, target=2e6), ["Pause, s", "2", "", "", "", "at most 2, **missed**"]),
+    (Row("Start, instructions", 32_252_001), ["Start, instructions", "32.3 million", "", "", "", ""]),
+    (Row("Put, µs", None), ["Put, µs", "–", "", "", "", ""])])
+def test_a_summary_has_three_digits_and_a_fitting_unit(row: Row, cells: list[str]) -> None:
+    assert manual.summary_cells(row) == cells
