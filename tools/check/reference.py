@@ -17,6 +17,8 @@ DESCRIBED_IN = {command: page for page, names in {
     "jobs.md": "run job", "../operations/membership-and-keys.md": "nodes key reboot poweroff",
     "../operations/recovery.md": "raft",
     "../operations/upgrade-and-backup.md": "upgrade backup", "hardware-tests.md": "hw", "../operations/time.md": "clock",
+    "images.md": "image", "access.md": "access", "../operations/mounts.md": "mount",
+    "../operations/upgrade-and-backup.md#restore-into-a-new-cluster": "restore",
 }.items() for command in names.split()}
 BLOCK = re.compile(r"(<!-- generated: (\w+)([^\n]*) -->\n).*?(<!-- end -->)", re.S)  # a generator and its arguments
 PLOT = re.compile(r"\]\(([\w./]*\bplot-(\w+)\.svg)\)")  # a link to a plot, and the plot's name
@@ -61,11 +63,6 @@ def keys(top: Path) -> str:
                                                for name, kind, detail, text in found])
 
 
-def errors(top: Path) -> str:
-    found = re.findall(rf"^ERROR\((\w+),\s*(\d+),[^\"]*{STRING}", (top / "abi/errno.def").read_text(), re.M)
-    return table(["Error", "Number", "Meaning"], [[f"`{name}`", number, text] for name, number, text in found])
-
-
 def reasons(top: Path) -> str:
     found = re.findall(rf"^REASON\(\w+,\s*\d+,\s*{STRING},\s*{STRING}", (top / "abi/cluster_reasons.def").read_text(), re.M)
     return table(["Reason", "Meaning and next step"], [[f"`{code}`", advice] for code, advice in found if advice])
@@ -73,27 +70,26 @@ def reasons(top: Path) -> str:
 
 def linux_calls(top: Path) -> str:
     folder = top / "user/linux"
-    sources = {str(source.relative_to(folder)): source.read_text() for source in sorted(folder.rglob("*.c"))}
-    places = {name: file for file, text in sources.items() for name in re.findall(r"^LINUX_CALL\((\w+),", text, re.M)}
+    sources = {str(source.relative_to(folder)): source.read_text() for source in folder.rglob("*.c")}
+    translated = {name for text in sources.values() for name in re.findall(r"^LINUX_CALL\((\w+),", text, re.M)}
     refusals = dict(re.findall(r"^OPTIONAL\((\w+), (\w+)\)", sources["calls.c"], re.M))
     calls = re.findall(r"^CALL\((\d+), (\w+)\)", (top / "user/linux/calls.def").read_text(), re.M)
 
     def names(wanted: set[str]) -> str:
         return ", ".join(f"`{name}`" for _, name in calls if name in wanted)
 
-    rows = [[f"`{file}`", names({name for name in places if places[name] == file})] for file in sorted(set(places.values()))]
     absent = [[f"`{error}`, not logged", names({name for name in refusals if refusals[name] == error})]
               for error in sorted(set(refusals.values()))]
-    absent.append(["`ENOSYS`, logged once", names({name for _, name in calls} - places.keys() - refusals.keys())])
-    return (f"The runtime translates {len(places)} of the {len(calls)} calls of Linux 6.1.\n\n"
-            + table(["File in `user/linux`", "Calls"], rows) + "\n" + table(["Fail with", "Calls"], absent))
+    absent.append(["`ENOSYS`, logged once", names({name for _, name in calls} - translated - refusals.keys())])
+    return (f"The runtime translates {len(translated)} of the {len(calls)} calls of Linux 6.1. The others fail:\n\n"
+            + table(["Error", "Calls"], absent))
 
 
 def slurm_options(top: Path) -> str:
     """A source file's options belong to the command in its name, or else to those that its first sentence names.
 
     An option that a command implements in its own files overrides a shared row of the same name."""
-    effects = {"REFUSED": "Refused: {}", "WARNED": "Warning: {}", "REPEATED": "Only sets `{}`", "IGNORED": "No effect"}
+    effects = {"REFUSED": "Refused", "WARNED": "Warning", "REPEATED": "Only sets `{}`", "IGNORED": "No effect"}
     command = r"\b(sbatch|salloc|srun|squeue|sacct|sacctmgr|scancel|sinfo|scontrol|sstat|sprio)(?![a-z])"
     row = rf'\b({"|".join(effects)})\((?:"([\w-]+)"|NULL),\s*([^,]+)(?:,\s*CLI_\w+)?(?:,\s*(?:{STRING}|(\w+)))?\)'
     groups: dict[tuple[str, str], list[str]] = {}
@@ -115,7 +111,7 @@ def slurm_options(top: Path) -> str:
 
 
 GENERATORS: dict[str, Callable[..., str]] = {
-    generate.__name__: generate for generate in (commands, keys, errors, reasons, linux_calls, slurm_options)}
+    generate.__name__: generate for generate in (commands, keys, reasons, linux_calls, slurm_options)}
 GENERATORS |= {"figures": manual.table, "highlights": manual.selection, "goals": manual.goals}
 
 

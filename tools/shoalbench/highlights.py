@@ -90,9 +90,6 @@ SELECTIONS = {
         ("scale/large-job", "128,000 ranks start and exchange keys, s", "128,000 ranks start and exchange keys, s"),
         ("scale/large-job", "The same with one node 10 times slower, s", "The same with one node 10 times slower, s"),
         ("scale/large-job", "The step has ended after losing a node halfway, s", "A step that loses a node halfway has ended, s"),
-        ("scale/large-job", "Live: Raft entries for each rank", "Raft entries for each rank, in the live guest"),
-        ("scale/large-job", "`srun`'s memory, 1,000 nodes against 32", "`srun`'s memory, 1,000 nodes against 32"),
-        ("scale/large-job", "Bytes that `srun` sends, 1,000 nodes against 32", "Bytes that `srun` sends, 1,000 nodes against 32"),
     ],
     "system": [
         ("speed/ipc", "Call and reply, instructions", "IPC call and reply, instructions"),

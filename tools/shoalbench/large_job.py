@@ -1,5 +1,5 @@
 """The part of `make bench-scale` that follows `sbatch -N 1000 --ntasks-per-node 128` in tests/sim/steps, with the prices of a
-live guest. docs/reference/performance.md has the method."""
+live guest. RESULTS.md has the method."""
 import itertools
 import json
 import re
