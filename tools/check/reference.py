@@ -19,6 +19,7 @@ DESCRIBED_IN = {command: page for page, names in {
     "../operations/upgrade-and-backup.md": "upgrade backup", "hardware-tests.md": "hw", "../operations/time.md": "clock",
     "images.md": "image", "access.md": "access", "../operations/mounts.md": "mount",
     "../operations/upgrade-and-backup.md#restore-into-a-new-cluster": "restore",
+    "slurm.md": "sbatch srun salloc squeue sacct sstat sprio scancel sinfo scontrol sacctmgr",
 }.items() for command in names.split()}
 BLOCK = re.compile(r"(<!-- generated: (\w+)([^\n]*) -->\n).*?(<!-- end -->)", re.S)  # a generator and its arguments
 PLOT = re.compile(r"\]\(([\w./]*\bplot-(\w+)\.svg)\)")  # a link to a plot, and the plot's name
