@@ -5,7 +5,7 @@
 KERNEL_OUT := $(BUILD)/kernel
 KERNEL_LIBS ?= base wire seal link raft tables node
 KERNEL_SRCS := $(sort $(shell find kernel -name '*.c' -o -name '*.S') $(wildcard $(foreach l,$(KERNEL_LIBS),lib/$(l)/*.c lib/$(l)/*/*.c)))
-KERNEL_SRCS := $(filter-out $(addprefix lib/base/,config_warnings.c drbg.c elf_linux.c saved_text.c) %/inspect.c lib/tables/src/save.c lib/node/policy/%,$(KERNEL_SRCS))
+KERNEL_SRCS := $(filter-out $(addprefix lib/base/,config_warnings.c drbg.c elf_linux.c saved_text.c) %/inspect.c lib/raft/src/levers.c lib/tables/src/save.c lib/node/policy/%,$(KERNEL_SRCS))
 ifeq ($(CLUSTER),no)
 KERNEL_SRCS := $(filter-out kernel/cluster/% lib/node/%,$(KERNEL_SRCS))
 endif

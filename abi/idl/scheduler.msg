@@ -306,3 +306,8 @@ op set_partition_groups 96 "As `set_partition_plan`, which keeps a partition's g
   in  bytes groups[512]
   out string refusal[255]
   fail E_NO_RIGHT, E_BAD_MESSAGE
+
+op awaits_storage 97 "Whether a job makes no progress until /data has space or is available again"
+  in  u64 job
+  out bool awaits
+  fail E_NOT_FOUND

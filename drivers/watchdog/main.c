@@ -86,9 +86,9 @@ err_t driver_main(struct driver *driver)
     for (bool is_armed = false, was_armed = false;; was_armed |= is_armed) {
         bool fired = false;
         const char *fault = is_armed ? w->feed() : w->start(seconds, &fired);
-        if (fired && !was_armed) /* the node server makes an event of this line */
-            os_log_at(LOG_SEVERITY_CRITICAL, "%s: the previous boot ended in a reset by the %s watchdog", driver->name,
-                      w->description);
+        if (fired && !was_armed)
+            os_log_event(LOG_EVENT_WATCHDOG_RESET, LOG_SEVERITY_CRITICAL,
+                         "%s: the previous boot ended in a reset by the %s watchdog", driver->name, w->description);
         if (!fault && !was_armed) {
             const err_t err = os_control(driver->device, OP_DEVICE_CONFINE, 0, 0, 0, 0).err;
             ASSERT(err == E_OK);

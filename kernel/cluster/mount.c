@@ -87,9 +87,9 @@ static bool hook_entropy(void *context, uint8_t bytes[32])
     return cluster_random(bytes, 32);
 }
 
-static void hook_say(void *context, enum log_severity severity, const char *line)
+static void hook_say(void *context, enum log_event event, enum log_severity severity, const char *line)
 {
-    klog_at(severity, "%s", line);
+    klog_event(event, severity, "%s", line);
 }
 
 static void open_node(void)
@@ -160,8 +160,8 @@ static void restart_if_wanted(uint64_t now)
         cluster.restart_ns = now + RESTART_AFTER_NS;
     if (now < cluster.restart_ns)
         return;
-    klog_at(LOG_SEVERITY_CRITICAL, "cluster: this machine restarts: %s",
-            wiped ? "its log was wiped" : "an upgrade was requested");
+    klog_event(LOG_EVENT_NONE, LOG_SEVERITY_CRITICAL, "cluster: this machine restarts: %s",
+               wiped ? "its log was wiped" : "an upgrade was requested");
     cluster.restart_ns = UINT64_MAX;
     uint64_t flags = cluster_enter();
     system_shut_down(true, 0);

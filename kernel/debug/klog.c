@@ -1,5 +1,5 @@
 /* The kernel log: a ring of text. Its own short lock, since it must work in interrupts and without the kernel lock.
- * Each line ends with its severity (abi/log_severity.h). */
+ * A line may begin with its event (abi/log_event.h), and ends with its severity (abi/log_severity.h). */
 #include <base/format.h>
 #include <kernel/arch.h>
 #include <kernel/console.h>
@@ -34,10 +34,10 @@ static void append(const char *text, size_t length)
     ring_end = end + length;
 }
 
-void klog_at(enum log_severity severity, const char *format, ...)
+void klog_event(enum log_event event, enum log_severity severity, const char *format, ...)
 {
     char line[LINE_MAX];
-    assert(log_is_severity(severity));
+    assert(log_is_severity(severity) && (event == LOG_EVENT_NONE || log_is_event(event)));
     uint64_t us = time_now_ns() / 1000;
     size_t used = kformat(line, LINE_MAX, "[%5lu.%06lu] ", us / 1000000, us % 1000000);
     va_list args;
@@ -50,7 +50,8 @@ void klog_at(enum log_severity severity, const char *format, ...)
             line[i] = '?';
     line[length] = '\n';
     uint64_t flags = lock_ring();
-    append(line, length);
+    append(event ? &(char){(char)event} : line, 1);
+    append(line + 1, length - 1);
     append(&(char){(char)severity}, 1);
     console_write(line, length + 1);
     unlock_ring(flags);

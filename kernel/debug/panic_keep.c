@@ -51,15 +51,17 @@ void panic_keep_end(void)
     arch_cache_flush(kept, sizeof *kept);
 }
 
+/* The report begins with an empty line, and its cause follows that. */
 static void print_kept(void)
 {
-    klog_at(LOG_SEVERITY_CRITICAL, "the last run of this node ended in a panic:");
+    klog_event(LOG_EVENT_NONE, LOG_SEVERITY_CRITICAL, "the last run of this node ended in a panic:");
     for (uint64_t at = 0; at < kept->length;) {
         uint64_t end = at;
         while (end < kept->length && kept->text[end] != '\n')
             end++;
         if (end > at)
-            klog_at(LOG_SEVERITY_CRITICAL, "| %.*s", (int)(end - at), kept->text + at);
+            klog_event(at <= 1 ? LOG_EVENT_PANIC : LOG_EVENT_NONE, LOG_SEVERITY_CRITICAL, "| %.*s", (int)(end - at),
+                       kept->text + at);
         at = end + 1;
     }
 }

@@ -9,8 +9,8 @@
 
 void boot_stop(const char *what, const char *remedy)
 {
-    klog_at(LOG_SEVERITY_CRITICAL, "*** the boot stops: %s", what);
-    klog_at(LOG_SEVERITY_CRITICAL, "*** what to do: %s", remedy);
+    klog_event(LOG_EVENT_NONE, LOG_SEVERITY_CRITICAL, "*** the boot stops: %s", what);
+    klog_event(LOG_EVENT_NONE, LOG_SEVERITY_CRITICAL, "*** what to do: %s", remedy);
     if (strcmp(config_get("panic") ?: "", "exit") == 0)
         arch_emulator_exit(EXIT_CODE_STOPPED);
     arch_halt();

@@ -67,6 +67,7 @@ static void copy_frames(struct memory_copy *copy, const uint64_t *frames, uint64
 /* Returns without the kernel lock. */
 static void copy_run(struct memory *m, struct memory_copy *copy, const uint64_t *frames, uint64_t count)
 {
+    ASSERT(count <= STEP_PAGES);
     __atomic_fetch_add(&m->copies, 1, __ATOMIC_RELAXED);
     kernel_unlock();
     copy_frames(copy, frames, count);
@@ -158,6 +159,7 @@ __attribute__((noinline)) static bool write_holes(struct memory *m, struct memor
     }
     for (uint64_t i = 0; i < frames.count; i++)
         slots[i] = frames.at[i] + SLOT_RESIDENT;
+    ASSERT(m->awaits == awaits && first + frames.count <= limit);
     m->resident += frames.count;
     copy->done += frames.count * PAGE_BYTES;
     return true;

@@ -102,11 +102,12 @@ err_t control_SYSTEM_LOG_WRITE(struct control *c)
     char text[TEXT_MAX + 1];
     err_t err = text_decode(c, text);
     if (err == E_OK)
-        klog_at(log_is_severity(c->c) ? (enum log_severity)c->c : LOG_SEVERITY_INFO, "%s", text);
+        klog_event(log_is_event(c->d) ? (enum log_event)c->d : LOG_EVENT_NONE,
+                   log_is_severity(c->c) ? (enum log_severity)c->c : LOG_SEVERITY_INFO, "%s", text);
     return err;
 }
 
-static err_t read_log(struct control *c, bool with_line_feeds)
+static err_t read_log(struct control *c, bool shows_severities, bool shows_events)
 {
     char piece[TEXT_MAX];
     uint64_t position = c->a, next = position;
@@ -115,9 +116,11 @@ static err_t read_log(struct control *c, bool with_line_feeds)
     while (c->value < c->c) {
         uint64_t room = c->c - c->value;
         size_t n = klog_read(position, piece, room < sizeof(piece) ? room : sizeof(piece), &next);
-        for (size_t i = 0; with_line_feeds && i < n; i++)
-            if (log_is_severity((uint8_t)piece[i]))
+        for (size_t i = 0; i < n; i++)
+            if (!shows_severities && log_is_severity((uint8_t)piece[i]))
                 piece[i] = '\n';
+            else if (!shows_events && log_is_event((uint8_t)piece[i]))
+                piece[i] = '[';
         err_t err = n ? copy_to_user(c->b + c->value, piece, n) : E_OK;
         if (err != E_OK)
             return err;
@@ -131,12 +134,17 @@ static err_t read_log(struct control *c, bool with_line_feeds)
 
 err_t control_SYSTEM_LOG_READ(struct control *c)
 {
-    return read_log(c, true);
+    return read_log(c, false, false);
 }
 
 err_t control_SYSTEM_LOG_READ_SEVERITIES(struct control *c)
 {
-    return read_log(c, false);
+    return read_log(c, true, false);
+}
+
+err_t control_SYSTEM_LOG_READ_EVENTS(struct control *c)
+{
+    return read_log(c, true, true);
 }
 
 err_t control_SYSTEM_LOG_WATCH(struct control *c)

@@ -17,13 +17,14 @@ void node_give(struct node *n, void *block, size_t bytes)
         n->hooks.give(n->hooks.context, block, bytes);
 }
 
-void node_say_at(struct node *n, enum log_severity severity, const char *what, const char *detail)
+void node_say_event(struct node *n, enum log_event event, enum log_severity severity, const char *what,
+                    const char *detail)
 {
     char line[160];
     struct text t = text_begin(line, sizeof(line));
     text_put(&t, what);
     text_put(&t, detail);
-    n->hooks.say(n->hooks.context, severity, line);
+    n->hooks.say(n->hooks.context, event, severity, line);
 }
 
 static void *link_take(void *context, size_t bytes)

@@ -112,10 +112,11 @@ static inline struct raft_id raft_id_of(const uint64_t node_id[2], const uint64_
 
 void *node_take(struct node *n, size_t bytes); /* zeroed */
 void node_give(struct node *n, void *block, size_t bytes);
-void node_say_at(struct node *n, enum log_severity severity, const char *what, const char *detail);
-#define node_say(n, ...)         node_say_at(n, LOG_SEVERITY_INFO, __VA_ARGS__)
-#define node_say_warning(n, ...) node_say_at(n, LOG_SEVERITY_WARNING, __VA_ARGS__)
-#define node_say_error(n, ...)   node_say_at(n, LOG_SEVERITY_ERROR, __VA_ARGS__)
+void node_say_event(struct node *n, enum log_event event, enum log_severity severity, const char *what,
+                    const char *detail);
+#define node_say(n, ...)         node_say_event(n, LOG_EVENT_NONE, LOG_SEVERITY_INFO, __VA_ARGS__)
+#define node_say_warning(n, ...) node_say_event(n, LOG_EVENT_NONE, LOG_SEVERITY_WARNING, __VA_ARGS__)
+#define node_say_error(n, ...)   node_say_event(n, LOG_EVENT_NONE, LOG_SEVERITY_ERROR, __VA_ARGS__)
 
 /* node.c */
 void node_draw_ids(struct node *n);

@@ -34,7 +34,7 @@ static int connection;
 
 static struct end end_for(bool writes)
 {
-    return (struct end){.writes = writes, .seed = (unsigned)getpid() * 2 + writes, .set = epoll_create1(0)};
+    return (struct end){.writes = writes, .seed = (unsigned)getpid() * 2 + (writes ? 1 : 0), .set = epoll_create1(0)};
 }
 
 static void change_style(struct end *e)

@@ -142,7 +142,8 @@ void clients_proposed(void *machine, uint64_t token, const struct tables_result 
     MUST(c->applied ? result->err == E_UNKNOWN || is_expected(c, result) : !known && node_stopped(n->node),
          "node %u answers operation %u with error %u and %llx, which is not its outcome", n->number, c->op.kind,
          result->err, (ull)result->value);
-    w.s.operations += known;
+    if (known)
+        w.s.operations++;
     if (!known)
         w.s.answers_lost++;
     end(c, known ? result : NULL);

@@ -2,6 +2,8 @@
  */
 #include "model.h"
 
+#include <raft/levers.h>
+
 #define PORT         7447
 #define PEER_READY   3
 #define WINDOW_BYTES ((size_t)512 * 1024)
@@ -73,14 +75,14 @@ static void give(void *machine, void *block, size_t bytes)
     free(block);
 }
 
-static void say(void *machine, enum log_severity severity, const char *line)
+static void say(void *machine, enum log_event event, enum log_severity severity, const char *line)
 {
     trace("node %u: %s", ((struct machine *)machine)->number, line);
 }
 
 static void members_answered(void *machine, uint64_t token, err_t err, const char *words)
 {
-    say(machine, LOG_SEVERITY_INFO, words);
+    say(machine, LOG_EVENT_NONE, LOG_SEVERITY_INFO, words);
 }
 
 /* The node server. In two seeds of five it takes time, and during the faults it also stalls and loses questions. */

@@ -1,5 +1,6 @@
 /* What goes wrong, drawn by the seed; and an administrator, who replaces voters that lost their disk. */
 #include <base/assert.h>
+#include <raft/levers.h>
 
 #include "model.h"
 

@@ -73,8 +73,8 @@ static void take_reports(struct sched *s, uint32_t node)
             task->code = task->stop || (!w.calm && rng_chance(100000));
             succeeded[task->job][task->rank] |= task->code == 0;
         }
-        sched_report(s, node, task->fence,
-                     &(struct task_report){task->job, 1, task->allocation, task->code, task->cause, 0});
+        sched_news(s, node, task->fence,
+                   &(struct task_news){.report = {task->job, 1, task->allocation, task->code, task->cause, 0}});
     }
 }
 

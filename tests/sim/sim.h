@@ -1,6 +1,6 @@
 /* A whole cluster in one process and one thread: the shipped lib/node, with its links, Raft core and tables, and the
  * shipped logstore, over a simulated network, disks, clocks and clients. One 64-bit seed decides everything.
- * docs/internals/simulator.md lists the files. */
+ * docs/internals/simulator.md describes it. */
 #pragma once
 
 #include <stdio.h>

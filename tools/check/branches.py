@@ -12,16 +12,18 @@ DIRECTIVE = re.compile(r"^[ \t]*#(?:\\\n|[^\n])*", re.M)
 ASSIGNMENTS = {"=", "+=", "-=", "*=", "/=", "%=", "&=", "|=", "^=", "<<=", ">>="}
 COMPARISONS = {"==", "!=", "<", ">", "<=", ">="}
 LOGICAL = {"&&", "||"}
+ARITHMETIC = {"+", "-", "*"}
 ERROR_VARIABLE = re.compile(r"(\w+_)?(err|error)")
 ERROR_CONSTANT = re.compile(r"E_[A-Z_]+|-?E[A-Z2]{2,}")
-STATEMENT_HEAD = re.compile(r"if|for|while|switch|\w*EACH\w*|for_each_\w+")
+STATEMENT_HEAD = re.compile(r"if|for|while|switch|\w*EACH\w*|\w*for_each\w*")
 TRUTH_NAME = re.compile(r"(\w+_)?(is|has)_\w+")
 
 IN_CONDITION = "assign before the condition, not inside it"
 ERROR_CHAIN = "use TRY of <base/try.h>, or `if`, instead of `err ? err :`"
 KEEPS_VALUE = "use `if` to assign only in the branch that changes the value"
 CHOOSES_ACTION = "use `if` to choose an action"
-COUNTS_TRUTH = "use `if` instead of adding or subtracting a truth value"
+COUNTS_TRUTH = "use `if` instead of computing with a truth value"
+LOOP_IN_LINE = "give the loop braces, so that its body gets a line of its own"
 
 
 @dataclass
@@ -102,6 +104,39 @@ def is_truth(items: Items) -> bool:
     return is_one_operand and (words[0] == "!" or bool(names and TRUTH_NAME.fullmatch(names[-1])))
 
 
+def is_number(items: Items) -> bool:
+    return "".join(texts(items)).removeprefix("-").isdigit()
+
+
+def ends_with_alternative_call(items: Items) -> bool:
+    """In `f() || g()`, the second call is an action that depends on the result of the first."""
+    return len(items) == 5 and is_call(items[:2]) and items[2].text == "||" and is_call(items[3:])
+
+
+def truth_variables(items: Items) -> set[str]:
+    """The names that are declared as a single bool, at any depth."""
+    names: set[str] = set()
+    declares = False
+    for before, item, after in zip(["", *texts(items)], items, [*texts(items[1:]), ","]):
+        if item.text in ("bool", ";"):
+            declares = item.text == "bool"
+        if before == "bool" and after in ("=", ";", ",") or declares and before == "," and after == "=":
+            names.add(item.text)
+        names |= truth_variables(item.inside)
+    return names
+
+
+def truth_arithmetic(items: Items, variables: set[str]) -> Iterator[int]:
+    """Yields the lines in which one of the variables is an operand of an addition, a subtraction or a product."""
+    words = ["", "", *texts(items), ""]
+    for at, item in enumerate(items, 2):
+        before, after = words[at - 2] if words[at - 1] == "!" else words[at - 1], words[at + 1]
+        is_variable = item.text in variables and before not in (".", "->") and after not in ("?", "[", "(", ".", "->")
+        if is_variable and (before in (*ARITHMETIC, "+=", "-=") or after in ARITHMETIC):
+            yield item.line
+        yield from truth_arithmetic(item.inside, variables)
+
+
 def choices_of(items: Items) -> list[Items]:
     """The two branches of a conditional expression, or nothing."""
     words = texts(items)
@@ -141,6 +176,8 @@ def statement_advice(statement: Items) -> str | None:
     if not operator and set(words) & {"?", *LOGICAL}:
         return CHOOSES_ACTION
     choices = choices_of(value)
+    if choices and ends_with_alternative_call(value[:words.index("?")]) and all(map(is_number, choices)):
+        return CHOOSES_ACTION
     if operator == "=" and spelling(target) in map(spelling, choices):
         return KEEPS_VALUE
     if not any(map(is_call, choices)):
@@ -167,6 +204,12 @@ def visit(items: Items) -> Iterator[tuple[int, str]]:
             choices = choices_of(item.inside)
             if choices and all(map(is_call, choices)):
                 yield item.line, CHOOSES_ACTION
+        if item.text == "(" and at and items[at - 1].text == "for":
+            if COUNTS_TRUTH in map(statement_advice, split(item.inside, ";")[::2]):
+                yield item.line, COUNTS_TRUTH
+        if "for_each" in item.text and words[1:2] == ["("] and words[2:3] in (["if"], ["for"], ["while"]):
+            if items[at + 2].line == item.line:
+                yield item.line, LOOP_IN_LINE
         if item.text in ("?", *LOGICAL) and at:
             operands = items[at - 1:at] if item.text == "?" else [*items[at - 1:at], *items[at + 1:at + 3]]
             if any(operand.text == "(" and assigns(operand.inside) for operand in operands):
@@ -182,4 +225,9 @@ def visit(items: Items) -> Iterator[tuple[int, str]]:
 
 def findings(source: str) -> list[tuple[int, str]]:
     """Returns line numbers, each with its advice."""
-    return sorted(set(visit(parse(source))))
+    items = parse(source)
+    found = set(visit(items))
+    for parameters, body in zip(items, items[1:], strict=False):
+        if parameters.text == "(" and body.text == "{":
+            found |= {(line, COUNTS_TRUTH) for line in truth_arithmetic(body.inside, truth_variables([parameters, body]))}
+    return sorted(found)

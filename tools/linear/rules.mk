@@ -1,5 +1,5 @@
 # The checker of histories, by itself; the simulator has the same search inside.
 LINEAR := $(BUILD)/host/linear
-$(LINEAR): $(wildcard tools/linear/*.[ch]) tools/raft/json.c tools/raft/json.h
+$(LINEAR): $(wildcard tools/linear/*.[ch]) tools/raft/json.h $(BUILD)/sim/tools/raft/json.o $(BUILD)/host/yyjson.o
 	@mkdir -p $(@D)
-	@$(CLANG) -std=gnu11 -O2 -g $(WARN) -Itools/raft -Itools/linear $(filter %.c,$^) -o $@
+	@$(CLANG) -std=gnu11 -O2 -g $(WARN) -Itools/raft -Itools/linear $(filter %.c %.o,$^) -o $@

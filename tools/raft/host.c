@@ -1,6 +1,7 @@
 /* raftd-host: one node of lib/raft behind lines on stdin and stdout; docs/internals/tool-interfaces.md is the
  * reference. Each line is a verb and, if need be, a JSON object; each is answered by one line, {"ok":true,...} or
  * {"ok":false,"error":"..."}. Time passes only by `tick`. */
+#include <raft/levers.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

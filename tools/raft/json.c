@@ -1,10 +1,10 @@
 #include "json.h"
 
-#include <ctype.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <yyjson.h>
 
 #define DEPTH_MAX 16u
 
@@ -48,194 +48,108 @@ static void *take(size_t bytes)
 
 /* ---- reading ---- */
 
-struct input {
-    const char *at, *end;
-    const char *why;
-};
-
-static const struct json *wrong(struct input *in, const char *why)
+static const struct json *wrong(const char **why_out, const char *why)
 {
-    if (in->why == NULL)
-        in->why = why;
+    *why_out = why;
     return NULL;
 }
 
-static void skip_space(struct input *in)
+/* yyjson reads and returns UTF-8, so each byte of the input becomes the character of that number. */
+static char *as_utf8(const char *text, size_t *bytes)
 {
-    while (in->at < in->end && (*in->at == ' ' || *in->at == '\t' || *in->at == '\r'))
-        in->at++;
-}
-
-static bool next_is(struct input *in, char c)
-{
-    skip_space(in);
-    if (in->at == in->end || *in->at != c)
-        return false;
-    in->at++;
-    return true;
-}
-
-static bool word_is(struct input *in, const char *word)
-{
-    size_t length = strlen(word);
-    if ((size_t)(in->end - in->at) < length || memcmp(in->at, word, length) != 0)
-        return false;
-    in->at += length;
-    return true;
-}
-
-/* The byte that four hexadecimal digits name; -1: none. */
-static int hex_byte(struct input *in)
-{
-    unsigned value = 0;
-    for (int i = 0; i < 4; i++) {
-        if (in->at == in->end || !isxdigit((unsigned char)*in->at))
-            return -1;
-        char c = *in->at++;
-        value = value * 16 + (unsigned)(c <= '9' ? c - '0' : (c | 32) - 'a' + 10);
-    }
-    return value <= 0xff ? (int)value : -1;
-}
-
-static int escaped(struct input *in)
-{
-    static const char from[] = "\"\\/bfnrt", to[] = "\"\\/\b\f\n\r\t";
-    if (in->at == in->end)
-        return -1;
-    char c = *in->at++;
-    if (c == 'u')
-        return hex_byte(in);
-    const char *known = c == 0 ? NULL : strchr(from, c);
-    return known == NULL ? -1 : (unsigned char)to[known - from];
-}
-
-/* Up to the closing quote. */
-static size_t length_written(const struct input *in)
-{
-    const char *at = in->at;
-    while (at < in->end && *at != '"')
-        at += *at == '\\' && at + 1 < in->end ? 2 : 1;
-    return (size_t)(at - in->at);
-}
-
-/* After the opening quote. The text is ended by a 0 that does not count. */
-static char *read_string(struct input *in, size_t *bytes_out)
-{
-    char *text = take(length_written(in) + 1);
-    size_t bytes = 0;
-    while (in->at < in->end && *in->at != '"') {
-        int c = (unsigned char)*in->at++;
-        if (c < 0x20 || (c == '\\' && (c = escaped(in)) < 0)) {
-            wrong(in, "a string is malformed");
-            return NULL;
+    char *utf8 = take(2 * *bytes), *to = utf8;
+    for (const unsigned char *at = (const unsigned char *)text, *end = at + *bytes; at < end; at++) {
+        if (*at < 0x80) {
+            *to++ = (char)*at;
+        } else {
+            *to++ = (char)(0xc0 | *at >> 6);
+            *to++ = (char)(0x80 | (*at & 0x3f));
         }
-        text[bytes++] = (char)c;
     }
-    if (in->at == in->end) {
-        wrong(in, "a string does not end");
-        return NULL;
+    *bytes = (size_t)(to - utf8);
+    return utf8;
+}
+
+/* The text is ended by a 0 that does not count. NULL: a character names no byte. */
+static const char *as_bytes(yyjson_val *string, size_t *bytes_out)
+{
+    const unsigned char *at = (const unsigned char *)yyjson_get_str(string), *end = at + yyjson_get_len(string);
+    char *text = take(yyjson_get_len(string) + 1), *to = text;
+    for (; at < end; at++) {
+        if (*at > 0xc3)
+            return NULL;
+        if (*at < 0x80) {
+            *to++ = (char)*at;
+        } else {
+            *to++ = (char)(at[0] << 6 | (at[1] & 0x3f));
+            at++;
+        }
     }
-    in->at++;
-    text[bytes] = 0;
-    *bytes_out = bytes;
+    *to = 0;
+    *bytes_out = (size_t)(to - text);
     return text;
 }
 
-static const struct json *read_number(struct input *in, struct json *value)
+static const struct json *convert(yyjson_val *from, unsigned depth, const char **why_out);
+
+static const struct json *convert_parts(yyjson_val *from, struct json *value, unsigned depth, const char **why_out)
 {
-    const char *from = in->at;
-    while (in->at < in->end && isdigit((unsigned char)*in->at)) {
-        if (__builtin_mul_overflow(value->number, 10u, &value->number) ||
-            __builtin_add_overflow(value->number, (unsigned)(*in->at - '0'), &value->number))
-            return wrong(in, "a number is too large");
-        in->at++;
+    yyjson_obj_iter members = yyjson_obj_iter_with(from);
+    yyjson_arr_iter items = yyjson_arr_iter_with(from);
+    const struct json **place = &value->first;
+    value->kind = yyjson_is_obj(from) ? JSON_OBJECT : JSON_ARRAY;
+    for (size_t left = yyjson_get_len(from), bytes = 0; left > 0; left--) {
+        yyjson_val *name = yyjson_obj_iter_next(&members);
+        const char *key = name ? as_bytes(name, &bytes) : NULL;
+        if (name && (key == NULL || strlen(key) != bytes))
+            return wrong(why_out, key ? "a name has a byte 0" : "a name is malformed");
+        struct json *part =
+            (struct json *)convert(name ? yyjson_obj_iter_get_val(name) : yyjson_arr_iter_next(&items), depth, why_out);
+        if (part == NULL)
+            return NULL;
+        part->key = key;
+        *place = part;
+        place = &part->next;
     }
-    if (in->at == from)
-        return wrong(in, "a value is malformed");
-    if (in->at < in->end && strchr(".eE", *in->at) != NULL)
-        return wrong(in, "numbers are whole");
-    value->kind = JSON_NUMBER;
     return value;
 }
 
-static const struct json *read_value(struct input *in, unsigned depth);
-
-static const struct json *read_part(struct input *in, bool named, unsigned depth)
-{
-    size_t bytes = 0;
-    const char *key = NULL;
-    if (named) {
-        if (!next_is(in, '"'))
-            return wrong(in, "a name was expected");
-        key = read_string(in, &bytes);
-        if (key == NULL || !next_is(in, ':'))
-            return wrong(in, "a name is malformed");
-        if (strlen(key) != bytes)
-            return wrong(in, "a name has a byte 0");
-    }
-    struct json *part = (struct json *)read_value(in, depth);
-    if (part != NULL)
-        part->key = key;
-    return part;
-}
-
-static const struct json *read_parts(struct input *in, struct json *value, char end, unsigned depth)
-{
-    const struct json **place = &value->first;
-    value->kind = end == '}' ? JSON_OBJECT : JSON_ARRAY;
-    if (next_is(in, end))
-        return value;
-    do {
-        const struct json *part = read_part(in, end == '}', depth);
-        if (part == NULL)
-            return NULL;
-        *place = part;
-        place = &((struct json *)part)->next;
-    } while (next_is(in, ','));
-    return next_is(in, end) ? value : wrong(in, "a list or an object does not end");
-}
-
-static const struct json *read_value(struct input *in, unsigned depth)
+static const struct json *convert(yyjson_val *from, unsigned depth, const char **why_out)
 {
     struct json *value = take(sizeof(*value));
     *value = (struct json){.kind = JSON_NULL};
     if (depth == 0)
-        return wrong(in, "it is nested too deeply");
-    if (next_is(in, '{'))
-        return read_parts(in, value, '}', depth - 1);
-    if (next_is(in, '['))
-        return read_parts(in, value, ']', depth - 1);
-    if (next_is(in, '"')) {
+        return wrong(why_out, "it is nested too deeply");
+    if (yyjson_is_ctn(from))
+        return convert_parts(from, value, depth - 1, why_out);
+    if (yyjson_is_str(from)) {
         value->kind = JSON_STRING;
-        value->text = read_string(in, &value->bytes);
-        return value->text != NULL ? value : NULL;
+        value->text = as_bytes(from, &value->bytes);
+        return value->text != NULL ? value : wrong(why_out, "a string is malformed");
     }
-    if (word_is(in, "null"))
-        return value;
-    bool truth = word_is(in, "true");
-    if (truth || word_is(in, "false")) {
-        value->kind = JSON_BOOL;
-        value->number = truth;
-        return value;
-    }
-    return read_number(in, value);
+    if (yyjson_is_bool(from))
+        *value = (struct json){.kind = JSON_BOOL, .number = yyjson_get_bool(from)};
+    else if (yyjson_is_uint(from))
+        *value = (struct json){.kind = JSON_NUMBER, .number = yyjson_get_uint(from)};
+    else if (!yyjson_is_null(from))
+        return wrong(why_out, "numbers are whole, and lie between 0 and 2^64 - 1");
+    return value;
 }
 
 const struct json *json_parse(const char *text, size_t bytes, const char **why_out)
 {
-    struct input in = {.at = text, .end = text + bytes};
+    static const struct json nothing = {.kind = JSON_OBJECT};
+    yyjson_read_err error;
     forget_all();
-    skip_space(&in);
-    if (in.at == in.end) {
-        struct json *nothing = take(sizeof(*nothing));
-        *nothing = (struct json){.kind = JSON_OBJECT};
-        return nothing;
-    }
-    const struct json *value = read_value(&in, DEPTH_MAX);
-    skip_space(&in);
-    if (value != NULL && in.at != in.end)
-        value = wrong(&in, "something follows its end");
-    *why_out = in.why;
+    *why_out = NULL;
+    if (bytes == 0)
+        return &nothing;
+    char *utf8 = as_utf8(text, &bytes);
+    yyjson_doc *document = yyjson_read_opts(utf8, bytes, 0, NULL, &error);
+    if (document == NULL)
+        return error.code == YYJSON_READ_ERROR_EMPTY_CONTENT ? &nothing : wrong(why_out, error.msg);
+    const struct json *value = convert(yyjson_doc_get_root(document), DEPTH_MAX, why_out);
+    yyjson_doc_free(document);
     return value;
 }
 

@@ -1,5 +1,5 @@
 #include <abi/cluster.h>
-#include <base/ascii.h>
+#include <base/ascii_compare.h>
 #include <base/mem.h>
 #include <idl/cluster.h>
 #include <os/hosts.h>

@@ -21,10 +21,10 @@ const char *os_error_text(unsigned err)
     return err < E_COUNT ? error_texts[err] : "unknown error";
 }
 
-static void write_line(enum log_severity severity, char *line, uint32_t length)
+static void write_line(enum log_event event, enum log_severity severity, char *line, uint32_t length)
 {
     handle_t system = os_startup_handle(STARTUP_SYSTEM), out = os_startup_handle(STARTUP_STDERR);
-    if (system && os_control(system, OP_SYSTEM_LOG_WRITE, (uint64_t)line, length, severity, 0).err == E_OK)
+    if (system && os_control(system, OP_SYSTEM_LOG_WRITE, (uint64_t)line, length, severity, event).err == E_OK)
         return;
     if (!out)
         return;
@@ -32,18 +32,18 @@ static void write_line(enum log_severity severity, char *line, uint32_t length)
     file_write(out, DEADLINE_NEVER, UINT64_MAX, line, length + 1, NULL);
 }
 
-static void log_arguments(enum log_severity severity, const char *format, va_list arguments)
+static void log_arguments(enum log_event event, enum log_severity severity, const char *format, va_list arguments)
 {
     char line[LINE_BYTES + 1];
     int length = base_vformat(line, LINE_BYTES, format, arguments);
-    write_line(severity, line, length < LINE_BYTES ? (uint32_t)length : LINE_BYTES - 1);
+    write_line(event, severity, line, length < LINE_BYTES ? (uint32_t)length : LINE_BYTES - 1);
 }
 
 void os_log(const char *format, ...)
 {
     va_list arguments;
     va_start(arguments, format);
-    log_arguments(LOG_SEVERITY_INFO, format, arguments);
+    log_arguments(LOG_EVENT_NONE, LOG_SEVERITY_INFO, format, arguments);
     va_end(arguments);
 }
 
@@ -51,7 +51,15 @@ void os_log_at(enum log_severity severity, const char *format, ...)
 {
     va_list arguments;
     va_start(arguments, format);
-    log_arguments(severity, format, arguments);
+    log_arguments(LOG_EVENT_NONE, severity, format, arguments);
+    va_end(arguments);
+}
+
+void os_log_event(enum log_event event, enum log_severity severity, const char *format, ...)
+{
+    va_list arguments;
+    va_start(arguments, format);
+    log_arguments(event, severity, format, arguments);
     va_end(arguments);
 }
 
@@ -75,7 +83,7 @@ _Noreturn void os_panic(const char *format, ...)
 {
     va_list arguments;
     va_start(arguments, format);
-    log_arguments(LOG_SEVERITY_ERROR, format, arguments);
+    log_arguments(LOG_EVENT_NONE, LOG_SEVERITY_ERROR, format, arguments);
     va_end(arguments);
     log_backtrace();
     __builtin_trap(); /* a fault, not an exit: the kernel's report has registers and cause */

@@ -5,8 +5,6 @@
 #include <os/pids.h>
 #include <os/startup.h>
 
-enum { NODE_REMOVED = 3 };
-
 /* A caller that may not list the nodes cannot tell. */
 static bool may_be_member(handle_t cluster, uint64_t deadline, uint32_t node)
 {
@@ -16,7 +14,7 @@ static bool may_be_member(handle_t cluster, uint64_t deadline, uint32_t node)
         return false;
     if (os_nodes_page(cluster, deadline, node, NULL, rows, sizeof rows, &bytes))
         return true;
-    return bytes && rows[0].node == node && rows[0].state != NODE_REMOVED;
+    return bytes && rows[0].node == node && rows[0].state != CLUSTER_NODE_REMOVED;
 }
 
 process_id_t os_pid_process(handle_t cluster, uint64_t deadline, uint32_t pid)

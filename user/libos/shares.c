@@ -12,7 +12,7 @@ void os_share_refused(uint32_t user, const char *resource)
     const bool is_due = share_report_is_due(&reports, user, resource, os_clock(CLOCK_ID_MONOTONIC_NS));
     os_mutex_unlock(&mutex);
     if (is_due)
-        os_log_warning(SHARE_LOG_FORMAT, user, resource);
+        os_log_event(LOG_EVENT_SHARE_REFUSED, LOG_SEVERITY_WARNING, SHARE_LOG_FORMAT, user, resource);
 }
 
 bool os_share_grants(uint32_t user, struct share_use use, uint64_t wanted, const char *resource)

@@ -11,6 +11,7 @@
 #pragma once
 
 #include <abi/guest.h>
+#include <base/time_units.h>
 #include <errno.h>
 #include <setjmp.h>
 #include <shoal/runtime.h>
@@ -19,7 +20,6 @@
 #include <time.h>
 
 #define COUNT_OF(array)      (sizeof(array) / sizeof((array)[0]))
-#define NS_PER_S             1000000000ull
 #define USER_END             0x00007ffffffff000ull
 #define PATH_BYTES           1024
 #define TASK_NAME_BYTES      16

@@ -80,11 +80,25 @@ enum cluster_key_act {
     CLUSTER_KEY_ENTER = 3,  /* gives this node the given one */
     CLUSTER_KEY_DROP = 4,   /* the old one is dropped now, whoever lacks the new one */
     CLUSTER_KEY_CANCEL = 5, /* the change is given up */
-    CLUSTER_KEY_SHOW = 6    /* the newest that this node has, as 64 hex digits */
+    CLUSTER_KEY_SHOW = 6,   /* the newest that this node has, as 64 hex digits */
+    CLUSTER_KEY_CHANGE = 7  /* how it stands, as struct cluster_key_change. E_INVALID up to release 0.7 */
 };
 
+struct cluster_key_change {
+    uint64_t generation;
+    uint64_t next_id;                         /* of the key that is being brought in; 0: no change is in progress */
+    uint32_t awaited_present, awaited_absent; /* the nodes that lack it */
+};
+
+enum cluster_node_state { CLUSTER_NODE_UP = 1, CLUSTER_NODE_UNHEARD, CLUSTER_NODE_REMOVED, CLUSTER_NODE_REFUSED };
+
+/* struct cluster_node has no room for further fields. These beginnings of its note are therefore fixed codes. */
+#define CLUSTER_NOTE_DRAINED       "drained"
+#define CLUSTER_NOTE_NAME_REFUSED  "refused a duplicate name"
+#define CLUSTER_NOTE_IS(row, code) (__builtin_strncmp((row)->note, code, sizeof(code) - 1) == 0)
+
 struct cluster_node {
-    uint32_t node, state; /* 1 up, 2 not heard, 3 removed, 4 refused (wrong key, foreign) */
+    uint32_t node, state; /* enum cluster_node_state; a node is refused for a wrong key, or as foreign */
     uint64_t node_id[2], log_id[2], boot_id[2];
     uint32_t voter, durable, leader, ipv4;
     uint64_t last_heard_ns; /* how long ago */

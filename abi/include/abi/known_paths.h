@@ -36,6 +36,9 @@ struct known_file {
     struct known_path entry;
 };
 
+/* As the `mark_count` of a known file: the entry never applies again. The released layout has no room for a flag. */
+#define KNOWN_ABANDONED (KNOWN_MARKS_MAX + 1)
+
 struct known_bucket {
     struct known_path paths[KNOWN_BUCKET_PATHS]; /* the newest first */
 };
@@ -66,7 +69,7 @@ static inline bool known_path_applies(const struct known_path *path, const struc
     for (uint32_t i = 0; i < path->mark_count && i < KNOWN_MARKS_MAX; i++)
         if (known_mark_is_changed(changes, path->marks[i]))
             return false;
-    return path->mark_count <= KNOWN_MARKS_MAX;
+    return path->mark_count < KNOWN_ABANDONED;
 }
 
 /* NULL: the bucket does not have it. An unused entry has no marks. */

@@ -1,7 +1,7 @@
 /* The severity of a line in the kernel log. The writer of a line states it, and the line's text has no influence on it.
  *
  * The kernel ends each stored line with its severity in place of a line feed, and replaces every control character of
- * the text except the tab. OP_SYSTEM_LOG_READ_SEVERITIES returns the lines as they are stored, and OP_SYSTEM_LOG_READ
+ * the text except the tab. OP_SYSTEM_LOG_READ_SEVERITIES returns the lines with these endings, and OP_SYSTEM_LOG_READ
  * returns them with line feeds. Both use the same positions. */
 #pragma once
 

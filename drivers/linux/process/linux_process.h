@@ -2,14 +2,14 @@
 /* The process around Linux. It has one thread, and serves one PCI function. */
 #pragma once
 
+#include <base/time_units.h>
 #include <driver/power.h>
 
 #include <shoal/host.h>
 #include <shoal/layout.h>
 #include <shoal/port.h>
 
-#define MIB           (1ull << 20)
-#define NS_PER_SECOND 1000000000ull
+#define MIB (1ull << 20)
 
 extern struct driver *the_driver;
 

@@ -63,7 +63,7 @@ static void check_patience(uint64_t now_ns)
     char text[120];
     if (!turn.waits_since_ns)
         turn.waits_since_ns = now_ns;
-    const uint64_t seconds = (now_ns - turn.waits_since_ns) / NS_PER_SECOND;
+    const uint64_t seconds = (now_ns - turn.waits_since_ns) / NS_PER_S;
     if (seconds >= patience_s) {
         base_format(text, sizeof text, "the device did not answer within %u seconds", patience_s);
         loop_fail(text);
@@ -83,8 +83,8 @@ uint32_t host_wait(uint64_t deadline_ns)
 {
     const uint64_t now_ns = host_now_ns();
     check_patience(now_ns);
-    if (deadline_ns > now_ns + NS_PER_SECOND)
-        deadline_ns = now_ns + NS_PER_SECOND;
+    if (deadline_ns > now_ns + NS_PER_S)
+        deadline_ns = now_ns + NS_PER_S;
     return vectors_of(device_wait(deadline_ns));
 }
 

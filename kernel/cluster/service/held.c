@@ -224,9 +224,9 @@ void cluster_held_run(void)
     cluster.lease_until_ns = until;
     bool unsure = any_held() && time_now_ns() >= until;
     if (unsure != cluster.frozen) {
-        klog_at(unsure ? LOG_SEVERITY_WARNING : LOG_SEVERITY_INFO,
-                unsure ? "cluster: the lease may have expired: processes that hold locks are frozen"
-                       : "cluster: frozen processes resume");
+        klog_event(LOG_EVENT_NONE, unsure ? LOG_SEVERITY_WARNING : LOG_SEVERITY_INFO,
+                   unsure ? "cluster: the lease may have expired: processes that hold locks are frozen"
+                          : "cluster: frozen processes resume");
         set_frozen(unsure);
     } else if (unsure && cluster.held_since) {
         set_frozen(true);

@@ -13,7 +13,7 @@ static void answer_words(struct request *r, bool refused, const char *words)
 
 static void answer_state(struct request *r)
 {
-    size_t used = node_keys_text(cluster.node, (char *)service_rows, TEXT_MAX);
+    size_t used = node_keys_text(cluster.node, (char *)service_rows, TEXT_MAX, &(struct cluster_key_change){0});
     ANSWER(r, key, .refused = false, .text = service_rows, .text_length = (uint32_t)used);
 }
 
@@ -114,9 +114,14 @@ static void show(struct request *r)
 
 static void act(struct request *r, uint32_t what, const uint8_t secret[NODE_KEY_BYTES])
 {
+    struct cluster_key_change key_change;
     switch (what) {
     case CLUSTER_KEY_LOOK:
         answer_state(r);
+        break;
+    case CLUSTER_KEY_CHANGE:
+        node_keys_text(cluster.node, (char *)service_rows, TEXT_MAX, &key_change);
+        ANSWER(r, key, .refused = false, .text = &key_change, .text_length = sizeof key_change);
         break;
     case CLUSTER_KEY_ROTATE:
     case CLUSTER_KEY_LEAKED:
@@ -138,7 +143,7 @@ static void begin_key(struct request *r)
     uint8_t secret[NODE_KEY_BYTES] = {0};
     DECODE(key, r)
     bool given = in.act == CLUSTER_KEY_LEAKED || in.act == CLUSTER_KEY_ENTER;
-    if (in.act > CLUSTER_KEY_SHOW || in.secret_length != (given ? NODE_KEY_BYTES : 0)) {
+    if (in.act > CLUSTER_KEY_CHANGE || in.secret_length != (given ? NODE_KEY_BYTES : 0)) {
         cluster_answer(r, E_INVALID, NULL);
         return;
     }

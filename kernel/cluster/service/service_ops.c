@@ -80,7 +80,7 @@ static void report_share(const struct request *r, const char *resource)
     static struct share_reports reports;
     refusals[r->serial % REFUSALS] = (struct refusal){r->serial, resource};
     if (share_report_is_due(&reports, user_of(r), resource, time_now_ns()))
-        klog_at(LOG_SEVERITY_WARNING, SHARE_LOG_FORMAT, user_of(r), resource);
+        klog_event(LOG_EVENT_SHARE_REFUSED, LOG_SEVERITY_WARNING, SHARE_LOG_FORMAT, user_of(r), resource);
 }
 
 /* Also of calls that it gave up, which may pile up while nothing is decided: the others want to propose, too. */

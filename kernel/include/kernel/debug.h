@@ -1,7 +1,7 @@
 /* Asserts, panic, the kernel log. Usable from anywhere, interrupts included. */
 #pragma once
 
-#include <abi/log_severity.h>
+#include <abi/log_event.h>
 #include <abi/types.h>
 #include <base/assert.h>
 #include <stdarg.h>
@@ -24,10 +24,11 @@ _Noreturn void panic_trap(const struct trap_frame *frame, const char *format, ..
 
 /* One line into the kernel log ring (and the early console while no console process has taken over).
  * Formats: %d %u %x %lu %lx %llu %llx %s %c %p %zu with width, zero padding, '-', and %.*s. */
-void klog_at(enum log_severity severity, const char *format, ...) __attribute__((format(printf, 2, 3)));
-#define klog(...)         klog_at(LOG_SEVERITY_INFO, __VA_ARGS__)
-#define klog_warning(...) klog_at(LOG_SEVERITY_WARNING, __VA_ARGS__)
-#define klog_error(...)   klog_at(LOG_SEVERITY_ERROR, __VA_ARGS__)
+void klog_event(enum log_event event, enum log_severity severity, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+#define klog(...)         klog_event(LOG_EVENT_NONE, LOG_SEVERITY_INFO, __VA_ARGS__)
+#define klog_warning(...) klog_event(LOG_EVENT_NONE, LOG_SEVERITY_WARNING, __VA_ARGS__)
+#define klog_error(...)   klog_event(LOG_EVENT_NONE, LOG_SEVERITY_ERROR, __VA_ARGS__)
 
 /* Text as it is, without time and line end. */
 void klog_raw(const char *text, size_t length);
@@ -36,7 +37,7 @@ void klog_raw(const char *text, size_t length);
 uint64_t klog_end(void);
 
 /* Copies log text from `position` on into a kernel buffer; *next_out is where to go on. Positions never repeat; text
- * already overwritten is skipped. Each line ends with its severity. Returns the bytes copied. */
+ * already overwritten is skipped. Each line keeps its event and its severity. Returns the bytes copied. */
 size_t klog_read(uint64_t position, char *buffer, size_t length, uint64_t *next_out);
 
 /* snprintf of the kernel, the same formats as klog. Always ends the text with 0; returns what it would have written. */

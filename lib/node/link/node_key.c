@@ -526,15 +526,15 @@ static void put_source(const struct node *n, struct text *t, const struct node_k
 
 #define AWAITED_SHOWN 40u /* of the absent nodes, and of the others, so that the whole text fits into one answer */
 
-static void put_awaited(struct node *n, struct text *t)
+static void put_awaited(struct node *n, struct text *t, struct cluster_key_change *change)
 {
     const struct tables_cluster_key *k = decided(n);
     bool all = true;
-    uint32_t absent = 0, present = 0, omitted = 0;
+    uint32_t omitted = 0;
     EACH_NODE_ROW (row, n->tables) {
         if (row->wish == TABLES_WISH_REMOVED || node_set_has(&k->ready, row->number))
             continue;
-        uint32_t *alike = row->live ? &present : &absent;
+        uint32_t *alike = row->live ? &change->awaited_present : &change->awaited_absent;
         if (++*alike > AWAITED_SHOWN) {
             omitted++;
             continue;
@@ -548,17 +548,18 @@ static void put_awaited(struct node *n, struct text *t)
     text_put(t, all ? "" : "\n");
 }
 
-size_t node_keys_text(struct node *n, char *to, size_t room)
+size_t node_keys_text(struct node *n, char *to, size_t room, struct cluster_key_change *change_out)
 {
     const struct tables_cluster_key *k = decided(n);
     struct text t = text_begin(to, room);
-    text_format(&t, "generation %lu", k->changes + 1);
+    *change_out = (struct cluster_key_change){.generation = k->changes + 1, .next_id = k->next_id};
+    text_format(&t, "generation %lu", change_out->generation);
     text_put(&t, k->next_id ? ", being changed to key " : ", no change in progress");
     if (k->next_id)
         text_format(&t, "%016lx", k->next_id);
     text_put(&t, k->next_id && k->leaked ? ", after a leak: `key enter` on each node\n" : "\n");
     if (k->next_id)
-        put_awaited(n, &t);
+        put_awaited(n, &t, change_out);
     text_put(&t, n->keys.count ? "keys of this node:\n" : "this node has no key: `key enter` gives it one\n");
     for (uint32_t i = 0; i < n->keys.count; i++)
         put_source(n, &t, &n->keys.held[i]);

@@ -540,8 +540,8 @@ void node_wiped(struct node *n, bool durable)
     n->recovery.wipe = durable ? WIPE_DURABLE : WIPE_FAILED;
     n->problem = durable ? "this machine to restart: its log is wiped"
                          : "a manual reboot: the log disk did not confirm the wipe, so the log may still exist";
-    node_say_at(n, durable ? LOG_SEVERITY_INFO : LOG_SEVERITY_ERROR,
-                "cluster: wiping the log: ", durable ? "done" : "the disk write failed");
+    node_say_event(n, LOG_EVENT_NONE, durable ? LOG_SEVERITY_INFO : LOG_SEVERITY_ERROR,
+                   "cluster: wiping the log: ", durable ? "done" : "the disk write failed");
 }
 
 enum wipe_state node_wipe_state(const struct node *n)

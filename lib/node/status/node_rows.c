@@ -198,7 +198,7 @@ static void add_note(struct text *t, const char *note)
 static void put_note(struct node *n, struct cluster_node *row)
 {
     static const char *const wishes[TABLES_WISHES] = {"", "promoted by an operator", "demoted by an operator",
-                                                      "drained", "removed"};
+                                                      CLUSTER_NOTE_DRAINED, "removed"};
     enum trouble trouble = trouble_of(n, row);
     const struct tables_node *known = n->tables ? tables_node(n->tables, row->node) : NULL;
     struct text t = text_begin(row->note, sizeof(row->note));
@@ -232,7 +232,7 @@ static void put_note(struct node *n, struct cluster_node *row)
     if (!t.used && name_is_shared(n, row))
         text_put(&t, "another node has the same name");
     if (!t.used && known && known->asked_name[0] && !known->renamed)
-        text_format(&t, "refused a duplicate name: %s", known->asked_name);
+        text_format(&t, CLUSTER_NOTE_NAME_REFUSED ": %s", known->asked_name);
 }
 
 static void put_heard(struct node *n, const struct other *o, struct cluster_node *row)

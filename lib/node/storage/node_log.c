@@ -837,8 +837,9 @@ static void watch_progress(struct node *n)
     log->failing = failing;
     n->hello_changed = true;
     if (n->raft_running && !n->space.full_said)
-        node_say_at(n, failing ? LOG_SEVERITY_ERROR : LOG_SEVERITY_INFO, "cluster: the log disk ",
-                    failing ? "fails or stalls: this node refuses requests" : "works again");
+        node_say_event(n, failing ? LOG_EVENT_LOG_DISK_FAILS : LOG_EVENT_LOG_DISK_WORKS,
+                       failing ? LOG_SEVERITY_ERROR : LOG_SEVERITY_INFO, "cluster: the log disk ",
+                       failing ? "fails or stalls: this node refuses requests" : "works again");
 }
 
 bool node_log_failing(const struct node *n)

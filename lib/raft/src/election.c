@@ -50,13 +50,6 @@ void raft_election_restart(struct raft *r)
         r->election_timeout_ns = least + draw(r) % least;
 }
 
-void raft_set_election_timeout(struct raft *r, uint64_t timeout_ns)
-{
-    ASSERT(timeout_ns > 0);
-    r->election_from_ns = r->now_ns;
-    r->election_timeout_ns = timeout_ns;
-}
-
 /* A leader was heard within the least election timeout, or is this node: others cannot need a new one. */
 bool raft_sticky(const struct raft *r)
 {
@@ -182,12 +175,6 @@ err_t raft_campaign(struct raft *r)
         return E_NOT_DELIVERED;
     campaign_for_prevotes(r);
     return E_OK;
-}
-
-void raft_forget_leader(struct raft *r)
-{
-    if (r->role == RAFT_FOLLOWER && raft_is_somebody(r->leader))
-        raft_become_follower(r, r->term, RAFT_NOBODY);
 }
 
 /* ---- voting ---- */

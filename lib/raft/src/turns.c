@@ -28,8 +28,10 @@ static bool is_learner(const struct raft *r, uint32_t place)
 void raft_turns_hurry(struct raft *r, struct raft_peer *p)
 {
     const uint32_t place = (uint32_t)(p - r->peers);
+    ASSERT(place < r->conf.count);
     if (!raft_has_turns(r) || p->urgent || !is_learner(r, place))
         return;
+    ASSERT(r->urgent_count < r->conf.count); /* it has each learner at most once, and lacks this one */
     p->urgent = p->wanted_last > p->commit_told || raft_peer_lags(r, p);
     if (p->urgent)
         r->urgent[r->urgent_count++] = (uint16_t)place;
@@ -39,6 +41,7 @@ static void serve_urgent(struct raft *r)
 {
     for (uint32_t i = r->urgent_count; i-- > 0;) {
         struct raft_peer *p = &r->peers[r->urgent[i]];
+        ASSERT(r->urgent[i] < r->conf.count && p->urgent);
         raft_replicate_to(r, p);
         p->urgent = p->wanted_last > r->commit;
         if (!p->urgent)
@@ -54,6 +57,7 @@ static bool follows_the_log(const struct raft *r, const struct raft_peer *p)
 static void serve_group(struct raft *r)
 {
     const uint32_t groups = smaller(r->conf.count / r->config.prompt_members, GROUPS_MAX);
+    ASSERT(groups > 0);
     const bool is_late = r->now_ns - r->turn_due_ns > r->config.heartbeat_ns;
     r->turn_due_ns = (is_late ? r->now_ns : r->turn_due_ns) + r->config.heartbeat_ns / groups;
     r->turn = (r->turn + 1) % groups;
@@ -63,6 +67,7 @@ static void serve_group(struct raft *r)
         if (!is_learner(r, place))
             continue;
         if (follows_the_log(r, &r->peers[place])) {
+            ASSERT(r->peers[place].match <= r->last);
             lacking += r->last - r->peers[place].match;
             following++;
         }

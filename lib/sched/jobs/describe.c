@@ -124,6 +124,11 @@ static void waiting_output_reason(const struct sched_job *job, uint32_t waiting,
                     waiting, waiting == 1 ? "" : "s");
 }
 
+bool sched_awaits_storage(const struct sched *s, const struct sched_job *job)
+{
+    return tasks_with_waiting_output(job) > 0 || (job_pending(job) && !job_gate(s, job) && job_awaits_history(s, job));
+}
+
 static uint32_t unhealthy_tasks(const struct sched_job *job)
 {
     uint32_t count = 0;

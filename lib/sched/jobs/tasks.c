@@ -289,11 +289,6 @@ void sched_news(struct sched *s, uint32_t node, uint64_t fence, const struct tas
     task_ended(s, task, report->cause, report->code);
 }
 
-void sched_report(struct sched *s, uint32_t node, uint64_t fence, const struct task_report *report)
-{
-    sched_news(s, node, fence, &(struct task_news){.report = *report});
-}
-
 uint32_t sched_changes(const struct sched *s, uint32_t node, uint64_t fence, uint64_t *position, struct task_row *rows,
                        uint32_t capacity)
 {

@@ -73,6 +73,7 @@ static void fail_cut(struct sched *s, struct sched_job *job)
     struct sched_members *m = job->members;
     struct sched_task *culprit = task_find(job, m->troubled), *preempted = preempted_member(job);
     const struct sched_cut cut = m->cut;
+    ASSERT(cut.number && culprit);
     char reason[MOVE_REASON_MAX + 1];
     m->cut = (struct sched_cut){0};
     if (m->trouble == TROUBLE_BRIEF && m->timing.repeats++ < REPEATS_MAX)
@@ -95,6 +96,7 @@ static void commit_cut(struct sched *s, struct sched_job *job)
 {
     struct sched_members *m = job->members;
     const bool is_leaving = m->cut.leaves;
+    ASSERT(m->cut.number && !m->trouble && members_are_intact(job));
     moves_note_checkpoint(s, job->tasks, &m->move.row, m->cut.number);
     m->move.row.exact = is_leaving;
     m->cut = (struct sched_cut){0};
@@ -184,6 +186,7 @@ static bool has_turn(const struct sched *s, const struct sched_job *job)
 static void open_cut(struct sched *s, struct sched_job *job)
 {
     struct sched_members *m = job->members;
+    ASSERT(!m->cut.number && m->phase == MEMBERS_RUNNING && !m->move.row.exact);
     m->cut = cut_to_leave(s, job);
     m->cut.number = members_number(m, ++m->cuts);
     m->timing.is_refused = false;

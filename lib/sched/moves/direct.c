@@ -79,6 +79,7 @@ static uint32_t choose_target(const struct sched *s, const struct sched_task *ta
 
 static void begin(struct sched *s, struct sched_task *task, struct task_row *row_out)
 {
+    ASSERT(!task->move->arrival.node); /* its capacity would stay reserved */
     const uint32_t node = choose_target(s, task);
     if (!node)
         return;
@@ -124,6 +125,7 @@ static void hand_over(struct sched *s, struct sched_task *task, struct sched_arr
 {
     struct move_row *move = &task->move->row;
     const uint64_t memory_bytes = task->memory_bytes;
+    ASSERT(task_is_allocated(task) && !task->move->arrival.node && arrival.allocation > task->row.allocation);
     task_note_end(s, task, TASK_MOVED, 0);
     attempt_keep(s, task, ATTEMPT_REPEATED);
     task_set_state(s, task, TASK_WAITING);

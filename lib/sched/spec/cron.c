@@ -49,7 +49,8 @@ static bool read_value(const char **at, const struct field *field, uint32_t *val
 static bool take(const char **at, char c)
 {
     bool found = **at == c;
-    *at += found;
+    if (found)
+        (*at)++;
     return found;
 }
 

@@ -48,9 +48,10 @@ const char *sched_labels_change(char labels[JOB_LABELS_MAX + 1], const char *cha
     bool removes = !*rest && key_bytes > 1 && rest[-1] == '-';
     if (!removes && (!key_bytes || *rest != '=' || !rest[1] || rest[1 + sched_name_span(rest + 1)]))
         return "expected KEY=VALUE or KEY-, made of letters, digits, '.', '_' and '-'";
-    if (is_node_key(change, key_bytes - removes))
+    const uint32_t name_bytes = removes ? key_bytes - 1 : key_bytes; /* without the minus */
+    if (is_node_key(change, name_bytes))
         return "the label `node` is the node's name and cannot be changed";
-    const char *pair = find_pair(labels, change, key_bytes - removes);
+    const char *pair = find_pair(labels, change, name_bytes);
     size_t before = pair ? (size_t)(pair - labels) : strlen(labels);
     memcpy(result, labels, before);
     size_t bytes =

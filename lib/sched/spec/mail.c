@@ -1,5 +1,5 @@
 /* The options mail-type and mail-user. */
-#include <base/ascii.h>
+#include <base/ascii_compare.h>
 #include <base/format.h>
 #include <sched/mail.h>
 #include <string.h>

@@ -773,6 +773,14 @@ bool sched_draft_check(struct sched_draft *d)
     return true;
 }
 
+const char *sched_option_expects(const char *key)
+{
+    for (uint32_t i = 0; i < sizeof options / sizeof options[0]; i++)
+        if (matches(key, options[i].key))
+            return options[i].expected;
+    return NULL;
+}
+
 bool sched_draft_option(struct sched_draft *d, const char *key, const char *value)
 {
     for (uint32_t i = 0; i < sizeof options / sizeof options[0]; i++) {

@@ -1,7 +1,7 @@
 /* The containers of jobs and tasks, and the counters derived from them. */
 #include "stored.h"
 
-#include <base/ascii.h>
+#include <base/ascii_compare.h>
 
 #define JOB_POINTER_BYTES sizeof(struct sched_job *)
 
@@ -46,7 +46,10 @@ static struct sched_job *find_best(const struct sched *s, const char *name, uint
 static uint32_t merit_for_caller(const struct sched_job *job, uint32_t classes)
 {
     bool is_own = cluster_account(job->spec.classes) == cluster_account(classes);
-    return is_own * 4u + (job->finished ? 0 : 2u + job->spec.named);
+    const uint32_t merit = is_own ? 4 : 0;
+    if (job->finished)
+        return merit;
+    return merit + (job->spec.named ? 3 : 2);
 }
 
 struct sched_job *sched_find_name(const struct sched *s, const char *name, uint32_t classes)
@@ -62,7 +65,12 @@ static uint32_t merit_as_host(const struct sched_job *job, uint32_t classes)
     bool is_own = cluster_account(classes) && cluster_account(job->spec.classes) == cluster_account(classes);
     if (job->finished)
         return 0;
-    return 1u + (named && job_is_service(job)) * 16u + is_own * 8u + is_admins * 4u + named * 2u + job_is_service(job);
+    /* Each of these counts more than all that follow it. */
+    const bool virtues[] = {named && job_is_service(job), is_own, is_admins, named, job_is_service(job)};
+    uint32_t merit = 0;
+    for (size_t i = 0; i < sizeof virtues / sizeof *virtues; i++)
+        merit = 2 * merit + (virtues[i] ? 1 : 0);
+    return 1 + merit;
 }
 
 struct sched_job *sched_find_host(const struct sched *s, const char *name, uint32_t classes)

@@ -72,6 +72,7 @@ static bool is_generated(const struct node_name *name, uint32_t number)
 
 static void set(struct tables_node *node, struct node_name name, struct node_name asked, bool renamed)
 {
+    ASSERT(!name.text[sizeof name.text - 1] && !asked.text[sizeof asked.text - 1]);
     const bool differs = asked.text[0] && !is(name.text, &asked);
     memcpy(node->name, name.text, sizeof(node->name));
     memcpy(node->asked_name, (differs ? asked : (struct node_name){{0}}).text, sizeof(node->asked_name));
@@ -89,6 +90,7 @@ static struct node_name substitute(const struct tables *t, const struct tables_n
     struct node_name name = numbered(node->number);
     char *suffix = name.text + strlen(name.text);
     for (uint32_t i = 0; is_taken(t, node, &name); i++) {
+        ASSERT(i < CLUSTER_NODES_MAX); /* each name that is taken belongs to another node */
         suffix[0] = (char)('a' + i / 26);
         suffix[1] = (char)('a' + i % 26);
     }

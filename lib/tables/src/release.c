@@ -81,6 +81,7 @@ void release_owner(struct tables *t, uint32_t node, uint64_t process_id, uint64_
         if (t->level < LEVEL_SLICED_RELEASE && kind == HOLDING_SESSION)
             remove_keys_by_name(t);
     }
+    ASSERT(slice_is_full(t) || !release_remains(t, node, process_id));
 }
 
 bool release_remains(const struct tables *t, uint32_t node, uint64_t process_id)

@@ -1,4 +1,4 @@
-/* A line with BOND_LOG_PREFIX becomes an event, and the cluster keeps only so many of those.
+/* A line with LOG_EVENT_BOND_LINK becomes an event, and the cluster keeps only so many of those.
  *   - What a healthy link goes through while the node starts has no such line.
  *   - A link that keeps changing gets BURST lines, and then one in each PAUSE_MS with its state of that moment. */
 #include "link_report.h"
@@ -7,7 +7,6 @@
 #include "bonded_nics.h"
 
 #include <base/format.h>
-#include <base/log_prefixes.h>
 #include <base/mac_text.h>
 #include <base/time_units.h>
 #include <os/log.h>
@@ -81,15 +80,15 @@ struct bond_link link_report_row(const struct lacp *l, uint32_t link)
 static void log_link(const struct bond_link *row, bool is_event)
 {
     char partner[48] = "";
-    const char *prefix = is_event ? BOND_LOG_PREFIX : "net: ";
     const struct mac_text mac = mac_text(row->mac);
     const char *name = row->nic[0] ? row->nic : mac.text;
     if (row->partner)
         base_format(partner, sizeof partner, "; partner %s port %u", mac_text(row->partner).text, row->partner_port);
-    if (is_event && !row->is_up)
-        os_log_warning("%slink %s: %s%s", prefix, name, row->state, partner);
+    if (is_event)
+        os_log_event(LOG_EVENT_BOND_LINK, row->is_up ? LOG_SEVERITY_INFO : LOG_SEVERITY_WARNING,
+                     "net: bond: link %s: %s%s", name, row->state, partner);
     else
-        os_log("%slink %s: %s%s", prefix, name, row->state, partner);
+        os_log("net: link %s: %s%s", name, row->state, partner);
 }
 
 static void report_change(const struct lacp *l, uint32_t link, uint64_t now_ms)

@@ -4,7 +4,7 @@
 #include "../sockets/index.h"
 
 #include <abi/roles.h>
-#include <base/ascii.h>
+#include <base/ascii_compare.h>
 #include <base/try.h>
 #include <idl/net.h>
 #include <os/capture.h>

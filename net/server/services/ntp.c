@@ -7,6 +7,7 @@
  * A leap warning is for the end of the month (RFC 5905 7.3). The last answer is corrected by a second from then on. */
 #include "../server.h"
 
+#include <base/time_units.h>
 #include <idl/net.h>
 #include <lwip/apps/sntp.h>
 #include <os/log.h>
@@ -14,10 +15,9 @@
 #include <os/syscall.h>
 #include <string.h>
 
-#define SECOND_NS    1000000000ull
-#define DAY_NS       (86400 * SECOND_NS)
-#define SECONDS_1970 2208988800u       /* in NTP's count, which wraps in 2036; this covers 1970 to 2106 */
-#define FAR_NS       (SECOND_NS << 29) /* lwIP subtracts the round trip only from a clock within 34 years */
+#define DAY_NS       (86400 * NS_PER_S)
+#define SECONDS_1970 2208988800u      /* in NTP's count, which wraps in 2036; this covers 1970 to 2106 */
+#define FAR_NS       (NS_PER_S << 29) /* lwIP subtracts the round trip only from a clock within 34 years */
 
 enum { PAUSE_MIN_S = 15, PAUSE_SILENT_S = 60, PAUSE_RATE_MAX_S = 900, PAUSE_DENIED_S = 86400 };
 enum { ROOT_DELAY_AT = 4, ROOT_DISPERSION_AT = 8, KISS_CODE_AT = 12, ORIGIN_AT = 24, TRANSMITTED_AT = 40 };
@@ -40,8 +40,8 @@ static uint64_t month_end_ns, last_leap_ns; /* midnights in UTC: after that answ
 unsigned ntp_now(unsigned *fraction_out)
 {
     const uint64_t ns = os_clock(CLOCK_ID_MONOTONIC_NS) + offset_ns;
-    *fraction_out = (unsigned)((ns % SECOND_NS << 32) / SECOND_NS);
-    return (unsigned)(ns / SECOND_NS) + SECONDS_1970;
+    *fraction_out = (unsigned)((ns % NS_PER_S << 32) / NS_PER_S);
+    return (unsigned)(ns / NS_PER_S) + SECONDS_1970;
 }
 
 static struct time_server *server_at(const ip_addr_t *address)
@@ -60,7 +60,7 @@ static struct time_server *server_at(const ip_addr_t *address)
 static void pause_asking(uint32_t seconds)
 {
     asked->pause_s = LWIP_MAX(seconds, asked->least_pause_s);
-    asked->next_ns = os_clock(CLOCK_ID_MONOTONIC_NS) + asked->pause_s * SECOND_NS;
+    asked->next_ns = os_clock(CLOCK_ID_MONOTONIC_NS) + asked->pause_s * NS_PER_S;
 }
 
 __typeof__(udp_sendto) ntp_send; /* net/rules.mk redirects the client's calls */
@@ -146,8 +146,7 @@ static uint64_t end_of_month(uint64_t time_ns)
 /* As on Linux, 23:59:59 is repeated or left out. */
 static bool has_leapt(uint64_t now_ns)
 {
-    return coming_leap != LEAP_NONE &&
-           now_ns + offset_ns + (coming_leap == LEAP_DELETE ? SECOND_NS : 0) >= month_end_ns;
+    return coming_leap != LEAP_NONE && now_ns + offset_ns + (coming_leap == LEAP_DELETE ? NS_PER_S : 0) >= month_end_ns;
 }
 
 void ntp_answered(unsigned seconds, unsigned fraction)
@@ -155,7 +154,7 @@ void ntp_answered(unsigned seconds, unsigned fraction)
     const uint64_t now = os_clock(CLOCK_ID_MONOTONIC_NS), before = offset_ns;
     if (has_leapt(now))
         last_leap_ns = month_end_ns;
-    offset_ns = (seconds - SECONDS_1970) * SECOND_NS + (fraction * SECOND_NS >> 32) - now;
+    offset_ns = (seconds - SECONDS_1970) * NS_PER_S + (fraction * NS_PER_S >> 32) - now;
     if (!answered_ns && offset_ns - before + FAR_NS > 2 * FAR_NS)
         sys_timeout((PAUSE_MIN_S + 1) * 1000, ask_again, NULL);
     month_end_ns = end_of_month(now + offset_ns);
@@ -198,7 +197,7 @@ err_t ntp_handle_time(struct request *r, const struct net_time_in *in, struct ne
     out->time_ns = answered_ns + offset_ns;
     if (has_leapt(os_clock(CLOCK_ID_MONOTONIC_NS))) {
         out->at_ns++; /* callers know a new reading by this */
-        out->time_ns += coming_leap == LEAP_INSERT ? 1 - SECOND_NS : 1 + SECOND_NS;
+        out->time_ns += coming_leap == LEAP_INSERT ? 1 - NS_PER_S : 1 + NS_PER_S;
     }
     out->server = answered_by;
     return E_OK;

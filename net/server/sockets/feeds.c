@@ -32,6 +32,7 @@ bool feed_try_open(struct sock *s, const struct operation *receive)
     if (s->state != SOCKET_CONNECTED || !ring_is_earned(s, gets_data, LWIP_MIN(s->input_bytes, receive->bytes)) ||
         !ring_may_receive(s) || share_is_tight(s->payer))
         return false;
+    ASSERT(!s->rings[INPUT]); /* bytes in an earlier ring would be lost */
     struct socket_ring *ring = ring_open(NULL, s, s->has_bulk_input ? RING_CAPACITY : SMALL_CAPACITY);
     if (!ring)
         return false;
@@ -68,6 +69,7 @@ static void move_queue(struct sock *s, struct served_ring *ring)
 void feed_review(struct sock *s)
 {
     struct served_ring *ring = s->rings[INPUT];
+    ASSERT(ring);
     pipe_ring_want_wait(ring->memory.at, tcp_delays_ack(s));
     if (s->input)
         move_queue(s, ring);

@@ -51,7 +51,7 @@ static void transmit(struct flow *f, struct run *run, const struct path *path, u
 {
     struct tcp_pcb *pcb = f->pcb;
     const bool is_last = run->end == pcb->snd_lbb, has_fin = is_last && (pcb->flags & TF_FIN);
-    const uint32_t bytes = run->end - run->start - has_fin;
+    const uint32_t bytes = run->end - run->start - (has_fin ? 1 : 0);
     struct pbuf *data = refer_to(pcb, run->start, run->start + bytes);
     if (data && bytes > path->mss)
         data->tso_mss = (u16_t)path->mss;

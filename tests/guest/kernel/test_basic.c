@@ -1,6 +1,7 @@
 /* The breadth of it: each kind of object does what it is for. */
 #include "guest.h"
 
+#include <abi/log_event.h>
 #include <abi/log_severity.h>
 
 static void clocks_run(void)
@@ -174,6 +175,35 @@ static void check_log_line(uint64_t stated, enum log_severity wanted)
     }
 }
 
+static char first_byte_of_log(uint32_t op, uint64_t start)
+{
+    char text[64] = "";
+    uint64_t end;
+    OK(os_control(guest.system, op, start, (uint64_t)text, sizeof text, (uint64_t)&end).err);
+    for (uint32_t i = 1; i < end - start; i++)
+        CHECK(!log_is_event((uint8_t)text[i]));
+    return text[0];
+}
+
+static void check_log_event(uint64_t stated, char wanted)
+{
+    static const char text[] = {LOG_EVENT_PANIC, 'x', '\n', LOG_EVENT_PANIC};
+    uint64_t start;
+    OK(os_control(guest.system, OP_SYSTEM_LOG_READ, UINT64_MAX, (uint64_t) & (char){0}, 1, (uint64_t)&start).err);
+    OK(os_control(guest.system, OP_SYSTEM_LOG_WRITE, (uint64_t)text, sizeof text, LOG_SEVERITY_INFO, stated).err);
+    CHECK_EQ(first_byte_of_log(OP_SYSTEM_LOG_READ_EVENTS, start), wanted);
+    CHECK_EQ(first_byte_of_log(OP_SYSTEM_LOG_READ_SEVERITIES, start), '[');
+    CHECK_EQ(first_byte_of_log(OP_SYSTEM_LOG_READ, start), '[');
+}
+
+static void a_log_line_has_only_its_stated_event(void)
+{
+    check_log_event(LOG_EVENT_BOND_LINK, LOG_EVENT_BOND_LINK);
+    check_log_event(LOG_EVENT_NONE, '[');
+    check_log_event('\n', '[');
+    check_log_event(256 + LOG_EVENT_PANIC, '[');
+}
+
 static void a_log_line_has_its_stated_severity(void)
 {
     for (enum log_severity severity = LOG_SEVERITY_CRITICAL; severity <= LOG_SEVERITY_DEBUG; severity++)
@@ -192,5 +222,6 @@ const struct guest_test guest_tests[] = {
     {"call and answer", call_and_answer},
     {"a process runs", a_process_runs},
     {"a log line has its stated severity", a_log_line_has_its_stated_severity},
+    {"a log line has only its stated event", a_log_line_has_only_its_stated_event},
 };
 const uint32_t guest_test_count = sizeof(guest_tests) / sizeof(guest_tests[0]);

@@ -26,7 +26,8 @@ static bool grow(void)
 {
     block[0] = large_blocks;
     const bool fits = write(large, block, BLOCK) == BLOCK;
-    large_blocks += fits;
+    if (fits)
+        large_blocks++;
     return fits;
 }
 

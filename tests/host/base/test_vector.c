@@ -96,6 +96,30 @@ static void test_the_vector_is_evaluated_once(void)
     free(texts[0].at);
 }
 
+/* The sanitizer finds a write beyond the block. */
+static void test_a_pointer_and_a_count_grow_by_any_step(void)
+{
+    for (size_t step = 0; step <= 9; step++) {
+        struct pair *pairs = NULL;
+        size_t count = 0;
+        allocations = 0;
+        for (int round = 0; round < 100; round++) {
+            CHECK(GROW_ARRAY(&pairs, count, step, counted_realloc) && pairs);
+            for (size_t i = 0; i < step; i++, count++)
+                pairs[count] = (struct pair){count, step};
+        }
+        CHECK(step == 0 || allocations <= 8);
+        const struct pair *before = pairs;
+        is_exhausted = true;
+        CHECK(!GROW_ARRAY(&pairs, count, 2 * count + 2, counted_realloc) && pairs == before);
+        is_exhausted = false;
+        CHECK(!GROW_ARRAY(&pairs, count, SIZE_MAX - count, counted_realloc) && pairs == before);
+        for (size_t i = 0; i < count; i++)
+            CHECK(pairs[i].key == i && pairs[i].value == step);
+        free(pairs);
+    }
+}
+
 int main(void)
 {
     RUN(test_growth_keeps_the_items_and_doubles);
@@ -103,5 +127,6 @@ int main(void)
     RUN(test_a_failed_allocation_changes_nothing);
     RUN(test_a_size_that_overflows_is_rejected);
     RUN(test_the_vector_is_evaluated_once);
+    RUN(test_a_pointer_and_a_count_grow_by_any_step);
     return 0;
 }

@@ -74,7 +74,7 @@ uint64_t time_now_ns(void)
 {
     return 1;
 }
-void klog_at(enum log_severity severity, const char *format, ...)
+void klog_event(enum log_event event, enum log_severity severity, const char *format, ...)
 {
     va_list arguments;
     va_start(arguments, format);

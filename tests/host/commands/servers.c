@@ -199,4 +199,5 @@ err_t role_open(struct identity *who) { return E_OK; }
 void role_close(struct identity *who) {}
 err_t os_login(handle_t cluster, uint64_t deadline, handle_t *service) { return E_OK; }
 void os_log_at(enum log_severity severity, const char *format, ...) {}
+void os_log_event(enum log_event event, enum log_severity severity, const char *format, ...) {}
 // clang-format on

@@ -39,7 +39,7 @@ static struct cluster_node row_of(uint32_t node)
 {
     const struct mock_node *n = &world.nodes[node];
     struct cluster_node row = {.node = node,
-                               .state = node_is_up(node) ? CONTROL_NODE_UP : 2,
+                               .state = node_is_up(node) ? CLUSTER_NODE_UP : 2,
                                .node_id = {node},
                                .boot_id = {boots_completed(n)},
                                .voter = n->votes,
@@ -57,7 +57,7 @@ static struct cluster_node row_of(uint32_t node)
     if (n->role == CLUSTER_MEMBERS_DRAIN)
         strcpy(row.note, "drained");
     if (n->role == CLUSTER_MEMBERS_REMOVE)
-        row.state = CONTROL_NODE_REMOVED;
+        row.state = CLUSTER_NODE_REMOVED;
     return row;
 }
 

@@ -40,7 +40,7 @@ uint64_t host_random(void)
     return checksum(SLICE_OF(calls), 0);
 }
 
-void host_log_at(struct fs *fs, enum log_severity severity, const char *format, ...) {}
+void host_log_event(struct fs *fs, enum log_event event, enum log_severity severity, const char *format, ...) {}
 
 void host_wake(struct event *event) {}
 
@@ -106,7 +106,6 @@ UNREACHED(host_pages_take_dirty)
 UNREACHED(host_pages_unpin)
 UNREACHED(host_pages_write)
 UNREACHED(host_quota_get)
-UNREACHED(host_report)
 UNREACHED(host_roster_get)
 UNREACHED(host_roster_put)
 UNREACHED(host_send)

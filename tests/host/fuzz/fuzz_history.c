@@ -55,6 +55,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
     free(file);
     int damage = history_inputs(&(struct history_position){0}, count_input, &inputs);
     MUST((!damage || damage == EBADMSG) && inputs <= bytes / sizeof(uint64_t));
-    MUST(history_jobs(read_job, &damage) == damage);
+    MUST(history_search(&(struct history_query){0}, read_job, &damage) == damage);
     return 0;
 }

@@ -105,6 +105,7 @@ uint64_t shoal_in_ms(uint64_t ms) { return DEADLINE_NEVER; }
 void control_open(struct control *c, handle_t cluster, uint64_t deadline) {}
 void control_close(struct control *c) {}
 void os_log_at(enum log_severity severity, const char *format, ...) {}
+void os_log_event(enum log_event event, enum log_severity severity, const char *format, ...) {}
 // clang-format on
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)

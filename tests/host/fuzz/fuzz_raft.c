@@ -1,5 +1,6 @@
 /* Messages to a node of the core, from members that may say anything: none breaks an invariant of ours. Between them
  * time passes, and log writes, applying and snapshots end when the input says so. */
+#include <raft/levers.h>
 #include <raft/raft_wire.h>
 
 #include "fuzz.h"

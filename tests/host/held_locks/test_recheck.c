@@ -26,7 +26,7 @@ void kernel_unlock(void) {}
 void arch_irq_restore(uint64_t flags) {}
 void budget_each_process(void (*visit)(struct process *p)) {}
 void trees_lease_uncertain(bool uncertain) {}
-void klog_at(enum log_severity severity, const char *format, ...) {}
+void klog_event(enum log_event event, enum log_severity severity, const char *format, ...) {}
 bool trees_leased(void)
 {
     return false;

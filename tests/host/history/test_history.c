@@ -48,7 +48,7 @@ static void count_attempt(const struct task_attempt *attempt, void *context)
 static uint64_t jobs(int expected_error)
 {
     struct tally tally = {0};
-    CHECK_EQUAL(history_jobs(count_job, &tally), expected_error);
+    CHECK_EQUAL(history_search(&(struct history_query){0}, count_job, &tally), expected_error);
     return tally.count;
 }
 

@@ -116,7 +116,8 @@ static bool is_indexed(void)
 
 static void count_step(bool excludes)
 {
-    steps += excludes;
+    if (excludes)
+        steps++;
 }
 
 static void test_a_long_job_finishes_late_and_jobs_are_removed(void)
@@ -275,7 +276,8 @@ static size_t torn;
 
 static void finish_the_write(bool excludes)
 {
-    steps += excludes;
+    if (excludes)
+        steps++;
     restore_state(torn, false);
 }
 

@@ -7,7 +7,7 @@
 static void append(uint64_t job, struct step_record record)
 {
     record.magic = STEP_MAGIC;
-    CHECK_EQUAL(step_history_append(job, 2, STORE_ANYONE, &(struct step_list){&record, 1, 1}), 0);
+    CHECK_EQUAL(step_history_append(job, 2, STORE_ANYONE, &(struct step_list){&record, 1}), 0);
 }
 
 static void test_the_newest_record_of_the_newest_run_counts(void)

@@ -87,9 +87,10 @@ void key_put(const char *name, const void *value, uint32_t bytes)
     struct key fresh = {.value = tables->values + tables->used, .bytes = (uint16_t)bytes}, *key = first_from(name);
     snprintf(fresh.name, sizeof fresh.name, "%s", name);
     const bool existed = exists(name), stays = value;
-    if (existed != stays)
-        memmove(key + stays, key + existed, (size_t)(tables->keys + cluster->key_count - key - existed) * sizeof *key);
-    cluster->key_count += stays - existed;
+    if (stays && !existed)
+        memmove(key + 1, key, (size_t)(tables->keys + cluster->key_count++ - key) * sizeof *key);
+    if (existed && !stays)
+        memmove(key, key + 1, (size_t)(tables->keys + --cluster->key_count - key) * sizeof *key);
     CHECK(cluster->key_count < KEYS_MAX && tables->used + bytes <= sizeof tables->values);
     if (stays) {
         memcpy(tables->values + tables->used, value, bytes);

@@ -22,7 +22,7 @@ static void count_job(const struct job_summary *job, void *count)
 static uint32_t jobs_in_history(void)
 {
     uint32_t count = 0;
-    CHECK_EQUAL(history_jobs(count_job, &count), 0);
+    CHECK_EQUAL(history_search(&(struct history_query){0}, count_job, &count), 0);
     return count;
 }
 

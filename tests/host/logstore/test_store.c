@@ -722,7 +722,7 @@ static void test_a_full_log_says_so_takes_votes_and_recovers(void)
         appended++;
     }
     CHECK(appended > 60);
-    CHECK(store_room(&store) < 20000);
+    CHECK(store_used_percent(&store) > 80);
     for (int i = 0; i < 40; i++)
         CHECK_EQUAL(set_payload(&attempted), E_OK);
     acknowledged = attempted;
@@ -730,7 +730,9 @@ static void test_a_full_log_says_so_takes_votes_and_recovers(void)
     CHECK_EQUAL(compact(&attempted), E_OK);
     attempted.compacted = store.super.compacted;
     CHECK_EQUAL(store_compact(&store, attempted.last), E_OK);
-    CHECK_EQUAL(store_room(&store), LOG_APPEND_MAX);
+    bytes = make_records(&attempted, attempted.last + 1, LOG_APPEND_MAX / 15100, 15000);
+    CHECK_EQUAL(store_add_records(&store, buffer, bytes), E_OK);
+    CHECK_EQUAL(store_commit(&store), E_OK);
 }
 
 static void test_snapshots_read_back(void)

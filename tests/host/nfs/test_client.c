@@ -164,7 +164,7 @@ static void test_an_open_file_outlasts_its_name(void)
     CHECK_EQUAL(count_names(".nfs"), 2);
     CHECK_STRING(text_of(a), "removed");
     CHECK_STRING(text_of(b), "replaced");
-    CHECK_EQUAL(try_remove(a->node->name), E_BUSY);
+    CHECK_EQUAL(try_remove(a->inode->name), E_BUSY);
     opened_release(a);
     opened_release(b);
     AWAIT(!count_names(".nfs"));

@@ -96,7 +96,7 @@ static void test_a_file_has_a_note_while_it_is_locked(void)
     CHECK(peers.has_note && peers.notes_written == 1);
     CHECK_EQUAL(lock(first, FILE_UNLOCKED), E_OK);
     pass_seconds(10);
-    AWAIT(!first->node->locks);
+    AWAIT(!first->inode->locks);
     CHECK(!peers.has_note);
 
     peers.refuses_notes = true;
@@ -109,7 +109,7 @@ static void test_a_file_has_a_note_while_it_is_locked(void)
 
 static void test_what_an_earlier_process_held_is_released(void)
 {
-    const nfs_fh3 handle = handle_of(first->node);
+    const nfs_fh3 handle = handle_of(first->inode);
     stub_set_lock(the_mount.lock_id, range(FILE_LOCK_EXCLUSIVE, 0, 99));
     stub_set_lock(FOREIGN, range(FILE_LOCK_EXCLUSIVE, 100, 199));
     CHECK_EQUAL(locks_set(first, range(FILE_LOCK_SHARED, 10, 19), false), E_OK);
@@ -122,7 +122,7 @@ static void test_what_an_earlier_process_held_is_released(void)
 
 static void test_a_named_lock_of_an_earlier_release_is_released(void)
 {
-    const nfs_fh3 handle = handle_of(first->node);
+    const nfs_fh3 handle = handle_of(first->inode);
     stub.names_holders = true;
     set_whole(FOREIGN, FILE_LOCK_EXCLUSIVE);
     CHECK_EQUAL(lock(first, FILE_LOCK_SHARED), E_AGAIN);
@@ -238,7 +238,7 @@ static void test_a_request_waits_while_the_whole_server_is_away(void)
     stub.is_down = clock_runs = true;
     const uint64_t start = host_now();
     CHECK(host_start_thread(lock_in_thread, NULL));
-    AWAIT(host_now() - start > 30 * SECOND);
+    AWAIT(host_now() - start > 30 * NS_PER_S);
     CHECK_EQUAL(patient_result, E_UNKNOWN);
     stub.is_down = false;
     AWAIT(patient_result != E_UNKNOWN);

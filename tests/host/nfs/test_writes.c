@@ -153,7 +153,7 @@ static void test_random_requests_agree_with_a_model(void)
             CHECK_EQUAL(opened_sync(file), E_OK);
             CHECK(is_durable("random", model, size));
         } else if (choice < 97) {
-            evict_some_pages(file->node);
+            evict_some_pages(file->inode);
         } else {
             choose_faults();
         }

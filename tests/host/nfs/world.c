@@ -12,7 +12,7 @@ char reported_reason[256];
 bool clock_runs;
 struct peers peers;
 const struct identity *alice, *bob;
-static uint64_t now = SECOND;
+static uint64_t now = NS_PER_S;
 
 uint32_t below(uint32_t limit)
 {
@@ -61,7 +61,7 @@ bool host_start_thread(void (*run)(void *), void *argument)
     return !pthread_create(&thread, NULL, begin_thread, start) && !pthread_detach(thread);
 }
 
-void host_withdraw(struct node *node) {}
+void host_withdraw(struct inode *inode) {}
 
 void host_warn(const char *text)
 {
@@ -179,10 +179,10 @@ struct pages {
     char bytes[FILE_BYTES];
 };
 
-struct pages *host_pages_create(struct node *node)
+struct pages *host_pages_create(struct inode *inode)
 {
     struct pages *p = calloc(1, sizeof *p);
-    host_pages_resize(p, node->bytes);
+    host_pages_resize(p, inode->bytes);
     return p;
 }
 
@@ -223,11 +223,11 @@ void host_pages_evict(struct pages *p, uint64_t offset, uint64_t end)
         p->is_present[page] = false;
 }
 
-void evict_some_pages(struct node *node)
+void evict_some_pages(struct inode *inode)
 {
     const uint32_t offset = below(PAGES) * PAGE_BYTES;
-    if (node->pages)
-        host_pages_evict(node->pages, offset, offset + below(40) * PAGE_BYTES);
+    if (inode->pages)
+        host_pages_evict(inode->pages, offset, offset + below(40) * PAGE_BYTES);
 }
 
 /* Nothing is mapped here. */
@@ -246,13 +246,13 @@ void host_pages_release(struct pages *p, uint64_t offset)
     CHECK(false);
 }
 
-void host_drop_unmapped(struct node *node) {}
+void host_drop_unmapped(struct inode *inode) {}
 
 /* ---- time ---- */
 
 void pass_seconds(uint64_t seconds)
 {
-    __atomic_add_fetch(&now, seconds * SECOND, __ATOMIC_RELAXED);
+    __atomic_add_fetch(&now, seconds * NS_PER_S, __ATOMIC_RELAXED);
 }
 
 void world_yield(void)
@@ -265,7 +265,7 @@ void world_yield(void)
 static void ticking_thread(void *unused)
 {
     for (client_enter();; world_yield()) {
-        __atomic_add_fetch(&now, clock_runs ? 100 * MILLISECOND : 0, __ATOMIC_RELAXED);
+        __atomic_add_fetch(&now, clock_runs ? 100 * NS_PER_MS : 0, __ATOMIC_RELAXED);
         mount_tick();
     }
 }
@@ -297,11 +297,11 @@ static err_t end(struct walk *w, err_t err)
 err_t try_open(const struct identity *who, const char *name, uint32_t flags, struct opened **file_out)
 {
     struct walk w = {.client.who = who};
-    struct node *node;
+    struct inode *inode;
     TRY(mount_await());
-    const err_t err = paths_open(&w, PATH(name), flags, 0644, &node);
+    const err_t err = paths_open(&w, PATH(name), flags, 0644, &inode);
     if (!err)
-        *file_out = opened_create(node, &w.client, flags);
+        *file_out = opened_create(inode, &w.client, flags);
     return end(&w, err);
 }
 

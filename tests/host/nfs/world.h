@@ -78,7 +78,7 @@ void pass_seconds(uint64_t seconds);
     world_yield()
 void world_yield(void);
 uint32_t below(uint32_t limit);
-void evict_some_pages(struct node *node);
+void evict_some_pages(struct inode *inode);
 
 err_t try_open(const struct identity *who, const char *name, uint32_t flags, struct opened **file_out);
 struct opened *must_open(const struct identity *who, const char *name, uint32_t flags);

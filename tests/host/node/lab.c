@@ -154,7 +154,7 @@ static void calls_waiting(void *context, struct node_set *nodes)
 {
     nodes->words[0] |= ((const struct machine *)context)->call_to >> 1;
 }
-static void say(void *context, enum log_severity severity, const char *line)
+static void say(void *context, enum log_event event, enum log_severity severity, const char *line)
 {
     struct machine *m = context;
     size_t used = strlen(m->log);

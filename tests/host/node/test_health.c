@@ -23,7 +23,7 @@ static void stall_and_recover(bool at_leader, bool log_server_ends)
     for (uint32_t i = 0; i < 3; i++)
         lab_power_on(i, true);
     CHECK(lab_until_members(7, 20000));
-    const uint32_t sick = (lab_leader() + !at_leader) % 3, well = (sick + 1) % 3;
+    const uint32_t sick = (lab_leader() + (at_leader ? 0 : 1)) % 3, well = (sick + 1) % 3;
     CHECK_EQUAL(lab_propose(sick, lock, &result), E_OK);
     CHECK(!lab_status(sick).cannot_commit && !row_at(well, sick).log_failing);
 

@@ -15,7 +15,7 @@ void mock_start(uint32_t count)
 {
     memset(&mock, 0, sizeof mock);
     for (uint32_t node = 1; node <= count; node++) {
-        mock.nodes[node].row = (struct cluster_node){node, MEMBER_UP, .node_id = {5000 + node}, .boot_id = {1}};
+        mock.nodes[node].row = (struct cluster_node){node, CLUSTER_NODE_UP, .node_id = {5000 + node}, .boot_id = {1}};
         mock.nodes[node].image = 1;
         sprintf(mock.nodes[node].row.name, "node%u", node);
     }
@@ -57,6 +57,10 @@ err_t os_handle_close(handle_t h)
 void os_mutex_lock(struct os_mutex *m) {}
 void os_mutex_unlock(struct os_mutex *m) {}
 void shutdown_renew(void) {}
+bool shutdown_has_begun(void)
+{
+    return true;
+}
 bool events_flush(void)
 {
     return !mock.cannot_commit;

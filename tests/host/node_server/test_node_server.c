@@ -1,7 +1,7 @@
 #include "cluster.h"
 
 #define ALL         CLUSTER_NODES_MAX
-#define DEADLINE_NS (70 * SECOND_NS)
+#define DEADLINE_NS (70 * NS_PER_S)
 
 static void test_a_walk_wraps_around(void)
 {
@@ -40,14 +40,14 @@ static void test_members_are_recorded_across_elections(void)
     CHECK_EQUAL(review(1), 1 + 8 + 1);
     CHECK(is_last_event(0, "also joined: nodes 9-1000") && mock.puts == 16);
     CHECK(review(1) == 0 && mock.puts == 0);
-    mock.nodes[999].row.state = MEMBER_DOWN;
+    mock.nodes[999].row.state = CLUSTER_NODE_UNHEARD;
     CHECK(review(1) == 1 && is_last_event(999, "node999 is down or cut off") && mock.puts == 1);
     mock.nodes[65].row.boot_id[0] = 2;
     CHECK(review(2) == 2 && is_last_event(65, "node65 has booted and joined again"));
 
     mock.cannot_commit = true;
     for (uint32_t node = 300; node < 400; node++)
-        mock.nodes[node].row.state = MEMBER_DOWN;
+        mock.nodes[node].row.state = CLUSTER_NODE_UNHEARD;
     CHECK(review(2) == 9 && is_last_event(0, "also down or cut off: nodes 308-399") && mock.puts == 0);
     CHECK_EQUAL(review(2), 0);
     mock.cannot_commit = false;
@@ -93,11 +93,11 @@ static void test_cold_clocks_give_their_median(void)
     set_clocks(CLOCK_SOURCE_HARDWARE, 0);
     struct survey s = clock_survey(&dead_battery, 1, 0);
     CHECK(s.best.time_ns == 2 && !s.lacks_members);
-    mock.nodes[3].row.state = MEMBER_DOWN;
+    mock.nodes[3].row.state = CLUSTER_NODE_UNHEARD;
     CHECK(clock_survey(&dead_battery, 1, 0).lacks_members);
     mock_start(ALL);
     set_clocks(CLOCK_SOURCE_HARDWARE, 0);
-    mock.nodes[3].row.state = MEMBER_DOWN;
+    mock.nodes[3].row.state = CLUSTER_NODE_UNHEARD;
     s = clock_survey(&dead_battery, 1, 0);
     CHECK(s.best.time_ns > 0 && !s.lacks_members);
 }
@@ -128,7 +128,7 @@ static void test_lines_are_stored_when_a_boot_is_over(void)
     CHECK(mock.puts == 0 && strcmp(kept(1000), "late") == 0);
     keep(1000, 2, "booted");
     keep(1000, 2, "runs");
-    mock.nodes[999].row.state = MEMBER_DOWN;
+    mock.nodes[999].row.state = CLUSTER_NODE_UNHEARD;
     kept_lines_review();
     kept_lines_review();
     CHECK(mock.puts == 2 && strcmp(kept(1000), "runs") == 0);
@@ -152,22 +152,22 @@ static void test_the_lowest_node_waits_for_all(void)
 {
     mock_start(ALL);
     mock.nodes[1].is_silent = mock.nodes[2].is_of_earlier_release = true;
-    mock.nodes[2].stops_at_ns = 90 * SECOND_NS;
-    mock.nodes[1000].stops_at_ns = 100 * SECOND_NS;
+    mock.nodes[2].stops_at_ns = 90 * NS_PER_S;
+    mock.nodes[1000].stops_at_ns = 100 * NS_PER_S;
     mock.nodes[500].is_staying = true;
     CHECK(!barrier_is_passed());
     barrier_await(3, DEADLINE_NS);
     CHECK(barrier_is_passed() && mock_nodes_called() == ALL - 1);
-    CHECK(mock.now_ns > 102 * SECOND_NS && mock.now_ns < 103 * SECOND_NS); /* node 1000 asks every 1.6 s */
+    CHECK(mock.now_ns > 102 * NS_PER_S && mock.now_ns < 103 * NS_PER_S); /* node 1000 asks every 1.6 s */
 }
 
 static void test_the_others_ask_only_that_node(void)
 {
     mock_start(ALL);
-    mock.nodes[1].row.state = MEMBER_DOWN;
-    mock.nodes[2].all_stopped_at_ns = 100 * SECOND_NS;
+    mock.nodes[1].row.state = CLUSTER_NODE_UNHEARD;
+    mock.nodes[2].all_stopped_at_ns = 100 * NS_PER_S;
     barrier_await(1000, DEADLINE_NS);
-    CHECK(mock.now_ns > 100 * SECOND_NS && mock.nodes[2].calls < 70 && mock_nodes_called() == 1);
+    CHECK(mock.now_ns > 100 * NS_PER_S && mock.nodes[2].calls < 70 && mock_nodes_called() == 1);
 
     mock_start(ALL);
     mock.nodes[1].is_staying = true;

@@ -107,7 +107,7 @@ void clock_spin_us(uint64_t us)
     CHECK(!"a reset spins under the kernel lock");
 }
 
-void klog_at(enum log_severity severity, const char *format, ...) {}
+void klog_event(enum log_event event, enum log_severity severity, const char *format, ...) {}
 
 static void plug_in(void)
 {

@@ -1,5 +1,6 @@
 #include "cluster.h"
 
+#include <raft/levers.h>
 #include <test/random.h>
 
 static struct raft_config config_of(const struct cluster *c, const struct unit *u)

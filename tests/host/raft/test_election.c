@@ -1,6 +1,8 @@
 /* Who leads, and who must not. */
 #include "cluster.h"
 
+#include <raft/levers.h>
+
 static void test_three_elect_one(void)
 {
     struct cluster *c = cluster_make(3);

@@ -2,6 +2,8 @@
  * is forgotten by that, and once there is room all come to the same. */
 #include "cluster.h"
 
+#include <raft/levers.h>
+
 static void some_event(struct cluster *c)
 {
     uint32_t leader = cluster_leader(c), other = 1 + cluster_draw(c, c->count);

@@ -1,6 +1,8 @@
 /* Reads that see everything that was acknowledged before them. */
 #include "cluster.h"
 
+#include <raft/levers.h>
+
 static struct raft_read_state read_at(struct cluster *c, uint32_t unit, uint64_t token)
 {
     for (uint32_t i = 0; i < c->units[unit]->read_count; i++)

@@ -2,6 +2,8 @@
  * nothing. And what it does when there is no room for another message. */
 #include "cluster.h"
 
+#include <raft/levers.h>
+
 static struct raft r;
 static struct raft_slot slots[64];
 static uint8_t bytes[2 * (RAFT_ENTRY_BYTES_MAX + 1)];

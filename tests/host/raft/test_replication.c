@@ -1,6 +1,8 @@
 /* Logs that become equal, and what counts as committed. */
 #include "cluster.h"
 
+#include <raft/levers.h>
+
 static void test_replicates_and_applies(void)
 {
     struct cluster *c = cluster_make(3);

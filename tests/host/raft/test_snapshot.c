@@ -1,6 +1,8 @@
 /* A snapshot that comes while the log grows by another way. */
 #include "cluster.h"
 
+#include <raft/levers.h>
+
 /* Unit 3 has all of a snapshot but the word that it is stored. Before that a new leader, which has the entries and does
  * not know yet what is committed, gives it the log and more; its acknowledgement is on the way. The snapshot's index.
  */

@@ -92,7 +92,7 @@ void kfree(void *object, size_t bytes)
     free(object);
 }
 
-void klog_at(enum log_severity severity, const char *format, ...) {}
+void klog_event(enum log_event event, enum log_severity severity, const char *format, ...) {}
 
 void panic(const char *format, ...)
 {

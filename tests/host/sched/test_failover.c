@@ -63,7 +63,8 @@ static void synchronize(uint32_t n, bool faults)
             row->code = row->stop || draw(8) == 0;
             model.succeeded[row->job][row->rank] |= !row->code;
         }
-        sched_report(s, n, row->fence, &(struct task_report){row->job, 1, row->allocation, row->code, row->cause, 0});
+        sched_news(s, n, row->fence,
+                   &(struct task_news){.report = {row->job, 1, row->allocation, row->code, row->cause, 0}});
     }
     if (!plan() || (faults && draw(6) == 0)) {
         model.nodes[n].position = 0;

@@ -337,9 +337,9 @@ static void synchronize(uint32_t n)
     struct held *held = model.nodes[n].tasks;
     struct task_row rows[HELD_MAX];
     for (struct held *h = held; h < held + model.nodes[n].count; h++)
-        sched_report(s, n, h->row.fence,
-                     &(struct task_report){h->row.job, 1, h->row.allocation, h->row.code,
-                                           h->phase == ENDED ? h->row.cause : 0, 0});
+        sched_news(s, n, h->row.fence,
+                   &(struct task_news){.report = {h->row.job, 1, h->row.allocation, h->row.code,
+                                                  h->phase == ENDED ? h->row.cause : 0, 0}});
     if (!plan() || (model.faults && draw(6) == 0)) {
         model.nodes[n].position = 0;
         return;

@@ -77,7 +77,7 @@ static void test_a_failed_range_is_retried_on_the_nodes_that_are_free(void)
         const struct task_row row = sched_find(s, id)->tasks->next->row;
         const struct task_report success = {.job = id, .allocation = row.allocation, .cause = EXIT_EXITED};
         if (round & 1)
-            sched_report(s, row.node, row.fence, &success);
+            sched_news(s, row.node, row.fence, &(struct task_news){.report = success});
         retry(id);
         CHECK(strstr(world.refusal, "has not finished"));
         exit_all(id, 1);

@@ -25,9 +25,10 @@ static void apply(const struct sched_record *record)
     bool exists = at < world.keys && strcmp(stored[at]->key, record->key) == 0, stays = record->bytes;
     if (exists)
         free(stored[at]);
-    if (exists != stays)
-        memmove(stored + at + stays, stored + at + exists, (world.keys - at - exists) * sizeof(void *));
-    world.keys = world.keys + stays - exists;
+    if (stays && !exists)
+        memmove(stored + at + 1, stored + at, (world.keys++ - at) * sizeof(void *));
+    if (exists && !stays)
+        memmove(stored + at, stored + at + 1, (--world.keys - at) * sizeof(void *));
     if (!stays)
         return;
     stored[at] = malloc(sizeof *record + record->bytes);
@@ -205,7 +206,7 @@ static uint32_t end_tasks(uint64_t id, uint32_t cause, uint32_t code)
         for (const struct task_row *row = rows; row < rows + count; row++) {
             if (id ? row->job != id : !row->stop)
                 continue;
-            sched_report(s, n, row->fence, &(struct task_report){row->job, 1, row->allocation, code, cause, 0});
+            sched_news(s, n, row->fence, &(struct task_news){.report = {row->job, 1, row->allocation, code, cause, 0}});
             ended++;
         }
     }

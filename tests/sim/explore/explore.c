@@ -7,6 +7,7 @@
  *
  * Exit status: 0: nothing is wrong in what was searched (all of it, or as far as --states goes); 127 a broken invariant
  * of the core; 129 not correct: the steps that led there are printed. */
+#include <raft/levers.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -101,7 +101,8 @@ static uint64_t damage_chunk_and_free_blocks(void)
         bool starts_run = block % 16 == 0 && !((const uint16_t *)bitmap_bits(v2, 0))[block / 16];
         if (starts_run || (!block_is_used(v2, block) && single++ < 3))
             damage_block(3, block, SECTOR_UNREADABLE);
-        runs += starts_run;
+        if (starts_run)
+            runs++;
     }
     return place.id;
 }

@@ -108,7 +108,7 @@ void scenario_paged_bitmap(void)
     start_cluster(1, has_summary ? 64ull << 30 : 2ull << 30, false);
     OK(make_directory(on(1), "first"));
     await_health(on(1));
-    EXPECT(store_of(1)->v2->super.common.version == 2u + has_summary);
+    EXPECT(store_of(1)->v2->super.common.version == (has_summary ? 3u : 2u));
     const uint64_t free_at_first = store_of(1)->format->usage(store_of(1)).free_bytes;
     churn(contents, false);
     churn(contents, true);
@@ -121,12 +121,12 @@ void scenario_large_mount(void)
 {
     const bool has_summary = below(2);
     world.server_bytes = 38 * MIB; /* on a node of 128 MiB */
-    world.level = LEVEL_STORE_FORMAT3 - !has_summary;
+    world.level = has_summary ? LEVEL_STORE_FORMAT3 : LEVEL_STORE_FORMAT3 - 1;
     start_cluster(1, has_summary ? 20000000000000 : 64ull << 30, false);
     OK(write_file(on(1), "file", 0, pattern(1, MIB)));
     await_health(on(1));
     EXPECT(store_of(1)->bytes == world.nodes[1].disk.bytes && world.nodes[1].disk.written_bytes < 8 * MIB);
-    EXPECT(store_of(1)->v2->super.common.version == 2u + has_summary);
+    EXPECT(store_of(1)->v2->super.common.version == (has_summary ? 3u : 2u));
     reboot(1);
     await_health(on(1));
     const struct disk *disk = count_anew(1);

@@ -50,9 +50,11 @@ uint32_t machine_of(uint32_t number)
     fail("no machine has the number %u", number);
 }
 
-void host_log_at(struct fs *fs, enum log_severity severity, const char *format, ...)
+void host_log_event(struct fs *fs, enum log_event event, enum log_severity severity, const char *format, ...)
 {
     va_list arguments;
+    if (event == LOG_EVENT_SNAPSHOT || event == LOG_EVENT_DATA_SPACE)
+        world.reports++;
     if (!world.trace)
         return;
     va_start(arguments, format);
@@ -60,12 +62,6 @@ void host_log_at(struct fs *fs, enum log_severity severity, const char *format, 
     vprintf(format, arguments);
     putchar('\n');
     va_end(arguments);
-}
-
-void host_report(struct fs *fs, const char *kind, const char *text)
-{
-    host_log(fs, "%s %s", kind, text);
-    world.reports++;
 }
 
 void host_share_refused(struct fs *fs, uint32_t user, const char *resource)

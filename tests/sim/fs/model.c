@@ -94,14 +94,15 @@ static void link_open_file(struct opener *o, int fd)
 static void edit_file(struct fs *fs, const char *path)
 {
     bool creates = below(2), truncates = !below(8), appends = !below(5), exclusive = creates && !below(8);
-    uint32_t flags =
-        creates * OPEN_CREATE | truncates * OPEN_TRUNCATE | appends * OPEN_APPEND | exclusive * OPEN_EXCLUSIVE;
+    uint32_t flags = (creates ? OPEN_CREATE : 0) | (truncates ? OPEN_TRUNCATE : 0) | (appends ? OPEN_APPEND : 0) |
+                     (exclusive ? OPEN_EXCLUSIVE : 0);
     const bool is_unnamed = !creates && !truncates && !below(3);
     struct opener o;
-    err_t err = opener_open(fs, path, OPEN_READ | OPEN_WRITE | flags | is_unnamed * OPEN_UNNAMED, 0600, NO_FENCE, &o);
+    err_t err =
+        opener_open(fs, path, OPEN_READ | OPEN_WRITE | flags | (is_unnamed ? OPEN_UNNAMED : 0), 0600, NO_FENCE, &o);
     int fd = open(path,
-                  O_RDWR | creates * O_CREAT | truncates * O_TRUNC | appends * O_APPEND | exclusive * O_EXCL |
-                      is_unnamed * O_TMPFILE,
+                  O_RDWR | (creates ? O_CREAT : 0) | (truncates ? O_TRUNC : 0) | (appends ? O_APPEND : 0) |
+                      (exclusive ? O_EXCL : 0) | (is_unnamed ? O_TMPFILE : 0),
                   0600);
     if (!agree("open", path, err, fd))
         return;

@@ -165,7 +165,7 @@ static void check_lost_recall(bool another_arrives)
     if (another_arrives)
         increment(WRITER, other);
     pause_for(QUICK);
-    EXPECT(look(other) == 1u + another_arrives && look(watched) == 2);
+    EXPECT(look(other) == (another_arrives ? 2u : 1u) && look(watched) == 2);
 }
 
 static void look_task(struct fs *fs)

@@ -117,7 +117,7 @@ static void give(void *context, void *block, size_t bytes)
     free(block);
 }
 
-static void say(void *context, enum log_severity severity, const char *line)
+static void say(void *context, enum log_event event, enum log_severity severity, const char *line)
 {
     if (world.traces)
         printf("%9.3f node %u: %s\n", (double)world.now_ns / SECOND, ((struct machine *)context)->number, line);

@@ -98,10 +98,10 @@ static void enter_directory(void)
 {
     const handle_t *its = crashed.startup.handles;
     const bool has_top = crashed.startup.fd_mask & STARTUP_HAS_TOP;
+    const char *path = has_top ? directory + strlen("/") : directory;
     if (its[STARTUP_DIRECTORY] && fchdir(shoal_fd_open(copy_handle(its[STARTUP_DIRECTORY]))) == 0)
         return;
-    if ((has_top && fchdir(shoal_fd_open(copy_handle(its[STARTUP_TOP])))) ||
-        (directory[has_top] && chdir(directory + has_top)))
+    if ((has_top && fchdir(shoal_fd_open(copy_handle(its[STARTUP_TOP])))) || (path[0] && chdir(path)))
         fail(strerror(errno));
 }
 

@@ -2,6 +2,7 @@
 #include "command.h"
 
 #include <abi/snapshots.h>
+#include <base/time_units.h>
 #include <cli/json.h>
 #include <cli/options.h>
 #include <control/events.h>
@@ -11,7 +12,6 @@
 #include <time.h>
 
 #define UNCHANGED UINT64_MAX
-#define SECOND_NS 1000000000u
 #define DIRECTORY "/data/" FS_SNAPSHOTS_NAME
 
 struct catalog {
@@ -103,7 +103,7 @@ static void print_json(const struct catalog *c, bool has_sizes)
         json_object(&j, NULL);
         JSON_FIELD(&j, "name", c->at[i].name);
         json_string(&j, "kind", WORD_OF(kinds, c->at[i].kind));
-        json_uint(&j, "created_ms", c->at[i].created_ns / (SECOND_NS / 1000));
+        json_uint(&j, "created_ms", c->at[i].created_ns / NS_PER_MS);
         if (has_sizes)
             json_uint(&j, "held_bytes", c->bytes[i]);
         else
@@ -117,7 +117,7 @@ static void print_table(const struct catalog *c, bool has_sizes)
 {
     puts("CREATED (UTC)       KIND        HOLDS NAME");
     for (uint32_t i = 0; i < c->count; i++)
-        printf("%s %-9s %7s %s\n", time_text((time_t)(c->at[i].created_ns / SECOND_NS), "%Y-%m-%d %H:%M:%S"),
+        printf("%s %-9s %7s %s\n", time_text((time_t)(c->at[i].created_ns / NS_PER_S), "%Y-%m-%d %H:%M:%S"),
                WORD_OF(kinds, c->at[i].kind), has_sizes ? human_size(c->bytes[i]).text : "-", c->at[i].name);
 }
 

@@ -10,7 +10,7 @@
 #include <pthread.h>
 #include <shoal/network.h>
 
-enum { THREADS = 8, PACKETS = 2000, TIMEOUT_MS = 1000, FIRST_TRIES = 3, NODE_UP = 1, NODE_SILENT = 2 };
+enum { THREADS = 8, PACKETS = 2000, TIMEOUT_MS = 1000, FIRST_TRIES = 3 };
 enum { LOST_MAX = PACKETS / 100, HEADER_BYTES = 28, PAYLOAD_BYTES = 1252 /* unfragmented at any MTU */ };
 
 static handle_t net;
@@ -57,8 +57,8 @@ static uint32_t another_node(uint32_t own, bool *any_silent_out)
     while (cluster && os_nodes_page(cluster, DEADLINE_NEVER, position, &next, rows, sizeof rows, &bytes) == E_OK &&
            bytes >= sizeof rows[0] && next > position) {
         for (size_t i = 0; i < bytes / sizeof rows[0]; i++) {
-            *any_silent_out |= rows[i].state == NODE_SILENT;
-            if (rows[i].state == NODE_UP && rows[i].ipv4 && __builtin_bswap32(rows[i].ipv4) != own)
+            *any_silent_out |= rows[i].state == CLUSTER_NODE_UNHEARD;
+            if (rows[i].state == CLUSTER_NODE_UP && rows[i].ipv4 && __builtin_bswap32(rows[i].ipv4) != own)
                 return __builtin_bswap32(rows[i].ipv4);
         }
         position = next;

@@ -2,6 +2,7 @@
 #include "checks.h"
 #include "commands.h"
 
+#include <base/vector.h>
 #include <cli/json.h>
 #include <cli/net.h>
 #include <cpuid.h>
@@ -45,10 +46,8 @@ void report(const char *check, enum verdict verdict, const char *format, ...)
 
 void measured(const char *part, const char *what, uint64_t value, const char *unit)
 {
-    struct figure *grown = realloc(figures, (figure_count + 1) * sizeof *figures);
-    if (!grown)
+    if (!GROW_ARRAY(&figures, figure_count, 1, realloc))
         exit(fail("out of memory"));
-    figures = grown;
     struct figure *f = &figures[figure_count++];
     *f = (struct figure){.value = value, .unit = unit};
     snprintf(f->name, sizeof f->name, "%s_%s", part, what);

@@ -4,6 +4,7 @@
 
 #include <abi/mounts.h>
 #include <abi/net_mounts.h>
+#include <base/vector.h>
 #include <fcntl.h>
 #include <idl/images.h>
 #include <os/log.h>
@@ -39,12 +40,10 @@ const char *binds_add(struct binds *b, const char *text)
         at++;
     if (at < b->count && strcmp(b->list[at].target, v.target) == 0)
         return "another volume has the same second path";
-    struct sched_volume *list = realloc(b->list, (b->count + 1) * sizeof v);
-    if (!list)
+    if (!GROW_ARRAY(&b->list, b->count, 1, realloc))
         return "out of memory";
-    memmove(list + at + 1, list + at, (b->count++ - at) * sizeof v);
-    list[at] = v;
-    b->list = list;
+    memmove(b->list + at + 1, b->list + at, (b->count++ - at) * sizeof v);
+    b->list[at] = v;
     return NULL;
 }
 

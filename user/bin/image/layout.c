@@ -3,6 +3,8 @@
 #include "saving.h"
 
 #include <base/assert.h>
+#include <base/time_units.h>
+#include <base/vector.h>
 #include <erofs/block_list.h>
 #include <erofs/cache.h>
 #include <erofs/inode.h>
@@ -11,7 +13,6 @@
 #include <stdarg.h>
 
 #define BLOCK_BITS 12u
-#define NS_PER_S   1000000000u
 
 static struct erofs_sb_info super = {.blkszbits = BLOCK_BITS};
 static struct layout layout;
@@ -38,11 +39,8 @@ void *build_allocate_zeroed(size_t count, size_t bytes)
 /* Returns its index. */
 static size_t add_piece(struct piece piece)
 {
-    static size_t capacity;
-    if (layout.count == capacity) {
-        capacity += capacity / 2 + 256;
-        layout.pieces = allocated(realloc(layout.pieces, capacity * sizeof piece));
-    }
+    if (!GROW_ARRAY(&layout.pieces, layout.count, 1, realloc))
+        allocated(NULL);
     layout.pieces[layout.count] = piece;
     return layout.count++;
 }

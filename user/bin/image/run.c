@@ -3,6 +3,7 @@
 #include "command.h"
 
 #include <abi/mounts.h>
+#include <base/vector.h>
 #include <cli/exec.h>
 #include <cli/options.h>
 #include <fcntl.h>
@@ -337,11 +338,9 @@ static bool read_variable(struct cli_parser *p, const struct cli_option *option,
     struct options *o = option->context;
     if (!strchr(value, '='))
         return cli_fail(p, "%s: '%.60s' is not NAME=VALUE", p->option, value);
-    char **variables = realloc(o->variables, (o->variable_count + 1) * sizeof *variables);
-    if (!variables)
+    if (!GROW_ARRAY(&o->variables, o->variable_count, 1, realloc))
         err(STATUS_CANNOT_RUN, "environment");
-    variables[o->variable_count++] = (char *)value;
-    o->variables = variables;
+    o->variables[o->variable_count++] = (char *)value;
     return true;
 }
 

@@ -1,5 +1,5 @@
-/* The agent: commands for tools over a terminal line, one at a time (docs/internals/architecture.md, "Text channels for
- * tools"). The first thread reads the line; each command runs in a shell of its own whose output a second thread
+/* The agent: commands for tools over a terminal line, one at a time (docs/internals/architecture.md, "The agent
+ * protocol"). The first thread reads the line; each command runs in a shell of its own whose output a second thread
  * carries back. */
 #include "agent.h"
 

@@ -225,7 +225,8 @@ static void send_object_page(uint64_t at, const void *bytes)
     const bool was_there = current.next_old < current.old_count && current.old[current.next_old].at == at;
     if (!was_there || memcmp(current.old[current.next_old].hash, page.hash, sizeof page.hash) != 0)
         put_page(OBJECTS_SPACE, s->base + at, bytes);
-    current.next_old += was_there;
+    if (was_there)
+        current.next_old++;
     if ((s->count & (s->count - 1)) == 0)
         s->pages = resize(s->pages, (2 * s->count + 1) * sizeof page);
     s->pages[s->count++] = page;

@@ -190,7 +190,7 @@ int main(int argc, char **argv)
     p.world.node = number("SHOAL_NODE");
     if (!is_on_demand)
         world_join(&p.world);
-    int status = run_program(&p, argv + 1 + is_on_demand);
+    int status = run_program(&p, argv + (is_on_demand ? 2 : 1));
     if (WIFSIGNALED(status) && WEXITCAUSE(status) == EXIT_MEMORY)
         warnx("rank %u ran out of memory", p.world.rank);
     if (WIFSIGNALED(status))

@@ -1,5 +1,6 @@
 #include "pmix_node.h"
 
+#include <base/vector.h>
 #include <err.h>
 #include <errno.h>
 #include <mpi/channel.h>
@@ -67,8 +68,7 @@ static void add_node(uint32_t node)
     for (uint32_t i = 0; i < server.node_count; i++)
         if (server.nodes[i] == node)
             return;
-    server.nodes = realloc(server.nodes, (server.node_count + 1) * sizeof *server.nodes);
-    if (!server.nodes)
+    if (!GROW_ARRAY(&server.nodes, server.node_count, 1, realloc))
         err(1, "PMIx");
     server.nodes[server.node_count++] = node;
 }

@@ -96,8 +96,8 @@ static void show_load(const struct control_nodes *nodes)
 {
     uint64_t members = 0, up = 0, cpus = 0, busy = 0, processes = 0, free_bytes = 0;
     for (const struct cluster_node *n = nodes->rows; n < nodes->rows + nodes->count; n++) {
-        members += n->state != CONTROL_NODE_REMOVED;
-        if (n->state != CONTROL_NODE_UP)
+        members += n->state != CLUSTER_NODE_REMOVED;
+        if (n->state != CLUSTER_NODE_UP)
             continue;
         up++;
         cpus += n->cpus;

@@ -353,7 +353,7 @@ err_t node_processes(uint32_t node, handle_t *service)
     for (struct cluster_node row;; usleep(PAUSE_US)) {
         const err_t err = control_process_service(control(), node, service);
         if ((err != E_NOT_FOUND && err != E_GONE) || control_node_read(control()->cluster, soon(), node, &row) ||
-            row.state != CONTROL_NODE_UP)
+            row.state != CLUSTER_NODE_UP)
             return err;
     }
 }

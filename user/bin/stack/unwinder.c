@@ -167,7 +167,7 @@ static int add_frame(Dwfl_Frame *state, void *context)
         walk.frames[walk.count++] = (struct stack_frame){.function = "..."};
         return DWARF_CB_ABORT;
     }
-    add_unless_hidden(address - !is_interrupted);
+    add_unless_hidden(is_interrupted ? address : address - 1);
     return DWARF_CB_OK;
 }
 

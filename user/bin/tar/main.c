@@ -1,6 +1,7 @@
 /* The options of tar. */
 #include "tar_command.h"
 
+#include <base/vector.h>
 #include <cli/options.h>
 #include <fcntl.h>
 #include <shoal/files.h>
@@ -31,8 +32,7 @@ void *allocated(void *memory)
 
 void *grown(void *array, size_t count, size_t element_bytes)
 {
-    const bool is_full = (count & (count + 1)) == 0; /* the capacities are 1, 3, 7 and so on */
-    return is_full ? allocated(realloc(array, (2 * count + 1) * element_bytes)) : array;
+    return allocated(vector_block_with_room(array, element_bytes, count, 1, realloc));
 }
 
 void enter_directory(const struct scope *scope)

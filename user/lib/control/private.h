@@ -100,7 +100,7 @@ struct control_submission {
     const struct sched_spec *with_volumes[2]; /* while it is made: the given options, and those that stay; or NULL */
     handle_t image_hold;                      /* keeps the image until the job does */
     char list_path[48];                       /* a temporary file with the lines of --each */
-    uint32_t input_count, input_capacity;
+    uint32_t input_count;
     uint32_t buckets[INPUT_BUCKETS]; /* by the hash of a name: an index in `inputs`, plus 1 */
     struct input {
         char *path, *name;

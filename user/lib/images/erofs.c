@@ -1,3 +1,4 @@
+#include <base/time_units.h>
 #include <base/try.h>
 #include <images/erofs.h>
 
@@ -9,7 +10,6 @@
 #define MAGIC         0xe0f5e1e2u
 #define ZERO_PADDING  1u  /* the one incompatible feature that concerns only compressed files */
 #define SLOT_BYTES    32u /* inode numbers count these */
-#define NS_PER_S      1000000000ull
 
 struct superblock {
     uint32_t magic, checksum, compatible_features;

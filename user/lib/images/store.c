@@ -1,4 +1,5 @@
 #define _GNU_SOURCE
+#include <base/vector.h>
 #include <images/store.h>
 
 #include <base/crc32c.h>
@@ -499,11 +500,9 @@ static int note_name(const char *name, const char *hash, void *context)
     struct sweep *s = context;
     if (!name)
         return 0;
-    image_hash *more = realloc(s->named, (s->named_count + 1) * sizeof *more);
-    if (!more)
+    if (!GROW_ARRAY(&s->named, s->named_count, 1, realloc))
         return ENOMEM;
-    s->named = more;
-    strcpy(more[s->named_count++], hash);
+    strcpy(s->named[s->named_count++], hash);
     return 0;
 }
 

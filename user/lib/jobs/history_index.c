@@ -142,10 +142,16 @@ static bool set_entry(struct index_node *node, const struct index_entry *entry)
     const bool exists = after && place->number == entry->number, stays = entry->digest.states != 0;
     if (exists ? memcmp(place, entry, sizeof *entry) == 0 : !stays)
         return false;
-    memmove(place + stays, place + exists, (after - exists) * sizeof *entry);
-    node->count = node->count - exists + stays;
-    if (stays)
-        *place = *entry;
+    if (!stays) {
+        memmove(place, place + 1, (after - 1) * sizeof *entry);
+        node->count--;
+        return true;
+    }
+    if (!exists) {
+        memmove(place + 1, place, after * sizeof *entry);
+        node->count++;
+    }
+    *place = *entry;
     return true;
 }
 

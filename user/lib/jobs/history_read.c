@@ -1,5 +1,6 @@
 /* Reads the history. */
 #include <abi/roles.h>
+#include <base/vector.h>
 #include <errno.h>
 #include <sched/large.h>
 #include <stdlib.h>
@@ -25,14 +26,6 @@ void history_path(enum frame_kind kind, uint64_t id, uint64_t token, uint32_t ow
 void history_parts_path(uint64_t id, uint64_t token, char path[STORE_PATH_MAX])
 {
     snprintf(path, STORE_PATH_MAX, HISTORY_ROOT "/specs/%llu-%llx", (unsigned long long)id, (unsigned long long)token);
-}
-
-/* Returns the new block, or NULL with the old one unchanged. */
-static void *with_one_more(void *block, size_t count, size_t bytes)
-{
-    const bool has_space = count & (count - 1);
-    const size_t capacity = count ? 2 * count : 1;
-    return has_space ? block : realloc(block, capacity * bytes);
 }
 
 /* ---- jobs ---- */
@@ -79,12 +72,10 @@ static int add_job(const struct frame *frame, void *context)
             return 0;
         }
     }
-    struct job_summary *jobs = with_one_more(g->jobs, g->count, sizeof *jobs);
-    if (!jobs)
+    if (!GROW_ARRAY(&g->jobs, g->count, 1, realloc))
         return ENOMEM;
-    memmove(jobs + at + 1, jobs + at, (g->count++ - at) * sizeof *jobs);
-    unpack_summary(frame, jobs + at);
-    g->jobs = jobs;
+    memmove(g->jobs + at + 1, g->jobs + at, (g->count++ - at) * sizeof *g->jobs);
+    unpack_summary(frame, g->jobs + at);
     return 0;
 }
 
@@ -122,11 +113,9 @@ int history_groups(int (*visit)(uint64_t group, void *context), void *context)
 static int add_group(uint64_t number, void *context)
 {
     struct groups *groups = context;
-    uint64_t *numbers = with_one_more(groups->numbers, groups->count, sizeof number);
-    if (!numbers)
+    if (!GROW_ARRAY(&groups->numbers, groups->count, 1, realloc))
         return ENOMEM;
-    numbers[groups->count++] = number;
-    groups->numbers = numbers;
+    groups->numbers[groups->count++] = number;
     return 0;
 }
 

@@ -235,8 +235,3 @@ int history_search(const struct history_query *query, history_job_visit *visit, 
     free(s.listed.numbers);
     return s.error;
 }
-
-int history_jobs(history_job_visit *visit, void *context)
-{
-    return history_search(&(struct history_query){0}, visit, context);
-}

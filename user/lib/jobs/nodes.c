@@ -7,15 +7,13 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { MEMBER_UP = 1, MEMBER_REMOVED = 3 };
-
 err_t nodes_each(handle_t cluster, nodes_visit *visit, void *context)
 {
     struct cluster_node rows[CLUSTER_NODES_ROWS_MAX / sizeof(struct cluster_node)];
     for (uint32_t position = 0, next, bytes;; position = next) {
         err_t err = os_nodes_page(cluster, DEADLINE_NEVER, position, &next, rows, sizeof rows, &bytes);
         for (uint32_t i = 0; !err && i < bytes / sizeof rows[0]; i++)
-            if (node_number_is_valid(rows[i].node) && rows[i].state != MEMBER_REMOVED)
+            if (node_number_is_valid(rows[i].node) && rows[i].state != CLUSTER_NODE_REMOVED)
                 visit(&rows[i], context);
         if (err || !bytes || next <= position)
             return err;
@@ -61,7 +59,7 @@ const struct cluster_node *member_view_get(const struct member_view *view, uint3
 void nodes_describe(const struct cluster_node *member, struct job_node_row *row)
 {
     row->node = member->node;
-    row->up = member->state == MEMBER_UP;
-    row->drained = strncmp(member->note, "drained", strlen("drained")) == 0;
+    row->up = member->state == CLUSTER_NODE_UP;
+    row->drained = CLUSTER_NOTE_IS(member, CLUSTER_NOTE_DRAINED);
     memcpy(row->name, member->name, sizeof row->name - 1);
 }

@@ -1,4 +1,5 @@
 #include <base/crc32c.h>
+#include <base/vector.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <jobs/step_history.h>
@@ -40,14 +41,8 @@ void step_record_set_nodes(struct step_record *r, const struct node_set *nodes)
 
 int step_list_add(struct step_list *list, const struct step_record *record)
 {
-    if (list->count == list->capacity) {
-        const size_t capacity = list->capacity ? 2 * list->capacity : 2;
-        struct step_record *records = realloc(list->records, capacity * sizeof *records);
-        if (!records)
-            return ENOMEM;
-        list->records = records;
-        list->capacity = capacity;
-    }
+    if (!GROW_ARRAY(&list->records, list->count, 1, realloc))
+        return ENOMEM;
     list->records[list->count++] = *record;
     return 0;
 }

@@ -73,13 +73,14 @@ static bool copy_text(char *to, size_t capacity, const char *from, size_t bytes)
 const char *mount_record_begin(struct mount_record *record, const char *name, const char *source)
 {
     const bool is_bracketed = source[0] == '[';
-    const char *host = source + is_bracketed, *end = strchr(host, is_bracketed ? ']' : ':');
+    const char *host = is_bracketed ? source + 1 : source, *end = strchr(host, is_bracketed ? ']' : ':');
     *record = (struct mount_record){0};
     if (!copy_text(record->name, sizeof record->name, name, strlen(name)))
         return NAME_RULE;
-    if (!end || end[is_bracketed] != ':')
+    const char *colon = end && is_bracketed ? end + 1 : end;
+    if (!colon || *colon != ':')
         return "expected HOST:/PATH";
-    const char *export = end + is_bracketed + 1;
+    const char *export = colon + 1;
     if (!copy_text(record->host, sizeof record->host, host, (size_t)(end - host)))
         return "the host name is too long";
     return copy_text(record->export, sizeof record->export, export, strlen(export)) ? fault_of(record)

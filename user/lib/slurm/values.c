@@ -1,8 +1,7 @@
+#include <base/time_units.h>
 #include <slurm/syntax.h>
 #include <string.h>
 #include <strings.h>
-
-#define DAY_S 86400
 
 /* Up to nine digits. */
 static bool read_digits(const char **text, uint64_t *out)
@@ -38,7 +37,7 @@ bool slurm_read_limit(const char *text, uint64_t *minutes_out)
         return false;
     const uint32_t count = read_fields(&text, ':', f);
     const uint64_t seconds = has_days || count == 3 ? f[0] * 3600 + f[1] * 60 + f[2] : f[0] * 60 + f[1];
-    *minutes_out = (days * DAY_S + seconds + 59) / 60;
+    *minutes_out = (days * (long long)S_PER_DAY + seconds + 59) / 60;
     return count && !*text;
 }
 
@@ -60,7 +59,11 @@ static bool read_offset(const char *text, time_t now, time_t *out)
     static const struct {
         const char *name;
         uint32_t seconds;
-    } units[] = {{"seconds", 1}, {"minutes", 60}, {"hours", 3600}, {"days", DAY_S}, {"weeks", 7 * DAY_S}};
+    } units[] = {{"seconds", 1},
+                 {"minutes", 60},
+                 {"hours", 3600},
+                 {"days", (long long)S_PER_DAY},
+                 {"weeks", 7 * (long long)S_PER_DAY}};
     const char sign = *text++;
     uint64_t count;
     if ((sign != '+' && sign != '-') || !read_digits(&text, &count))
@@ -124,13 +127,13 @@ bool slurm_read_date(const char *text, time_t now, bool is_future, time_t *out)
         return false;
     *out = mktime(&tm);
     if (is_clock && is_future && *out < now)
-        *out += DAY_S;
+        *out += (long long)S_PER_DAY;
     return *out != (time_t)-1;
 }
 
 const char *slurm_duration_text(uint64_t seconds, bool is_padded, char text[SLURM_VALUE_BYTES])
 {
-    const unsigned long long days = seconds / DAY_S;
+    const unsigned long long days = seconds / (long long)S_PER_DAY;
     const unsigned hours = seconds / 3600 % 24, minutes = seconds / 60 % 60, rest = seconds % 60;
     if (days)
         snprintf(text, SLURM_VALUE_BYTES, "%llu-%02u:%02u:%02u", days, hours, minutes, rest);

@@ -1,6 +1,7 @@
 /* The groups of stacks, for the files that print them. */
 #pragma once
 
+#include <base/vector.h>
 #include <cli/json.h>
 #include <err.h>
 #include <stacks/report.h>
@@ -29,11 +30,9 @@ static inline void *checked(void *block)
     return block;
 }
 
-/* The capacity is the next power of two. */
 #define APPEND(array, count, element)                                                                                  \
     do {                                                                                                               \
-        if (!((count) & ((count)-1)))                                                                                  \
-            (array) = checked(reallocarray(array, (count) ? 2 * (count) : 1, sizeof(__typeof__(*(array)))));           \
+        (array) = checked(vector_block_with_room(array, sizeof(__typeof__(*(array))), count, 1, realloc));             \
         (array)[(count)++] = (element);                                                                                \
     } while (0)
 

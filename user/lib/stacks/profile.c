@@ -2,10 +2,10 @@
  * stacks that have it, however often. The unnamed code of an object counts as one function. */
 #include "groups.h"
 
+#include <base/time_units.h>
 #include <search.h>
 
 #define ROWS_MAX 25u
-#define US_PER_S 1000000.0
 
 struct function {
     const char *name, *object;

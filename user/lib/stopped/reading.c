@@ -1,3 +1,4 @@
+#include <base/vector.h>
 #include <stopped/reading.h>
 
 #include <abi/guest.h>
@@ -10,9 +11,7 @@
 
 void *grow(void *array, size_t count, size_t element_bytes)
 {
-    if (count & (count - 1))
-        return array;
-    array = reallocarray(array, count ? 2 * count : 1, element_bytes);
+    array = vector_block_with_room(array, element_bytes, count, 1, realloc);
     require(array ? E_OK : E_NO_MEMORY);
     return array;
 }

@@ -4,6 +4,7 @@
 #include <abi/monitor.h>
 #include <abi/posix.h>
 #include <abi/signal.h>
+#include <base/time_units.h>
 #include <os/load.h>
 #include <os/startup.h>
 #include <os/syscall.h>
@@ -12,8 +13,6 @@
 #include <sys/stat.h>
 
 #include "files/files.h"
-
-#define NS_PER_S 1000000000ull
 
 static inline uint64_t pages_up(uint64_t bytes)
 {

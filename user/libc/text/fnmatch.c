@@ -67,7 +67,8 @@ static bool element_matches(const char **pattern, wint_t character, bool reserve
     if (**pattern != '[')
         return take_quoted(pattern, flags) == character;
     bool negated = *at == '!' || *at == '^', found = false;
-    at += negated;
+    if (negated)
+        at++;
     for (const char *first = at; *at && (*at != ']' || at == first);)
         found |= member_matches(&at, character, flags);
     if (!*at) /* without its end, the bracket is a literal */

@@ -1,6 +1,7 @@
 /* Setting the time. The node server sets it for the whole cluster. */
 #define _GNU_SOURCE
 #include <abi/node.h>
+#include <base/time_units.h>
 #include <errno.h>
 #include <idl/cluster.h>
 #include <idl/node.h>
@@ -15,8 +16,7 @@
 #include "process/ids.h"
 
 #define ANSWER_MS   10000u
-#define SECOND_NS   1000000000
-#define SECONDS_MAX (INT64_MAX / SECOND_NS)
+#define SECONDS_MAX (INT64_MAX / SIGNED_NS_PER_S)
 
 static void record(handle_t server, handle_t cluster, time_t seconds)
 {
@@ -35,7 +35,7 @@ static int set_time(const struct timespec *now)
         cluster_node_service(cluster, os_deadline_ms(ANSWER_MS), 0, NODE_OFFER, &server))
         return EPERM;
     const err_t err = node_set_time(server, os_deadline_ms(ANSWER_MS),
-                                    (uint64_t)now->tv_sec * SECOND_NS + (uint64_t)now->tv_nsec, cluster);
+                                    (uint64_t)now->tv_sec * SIGNED_NS_PER_S + (uint64_t)now->tv_nsec, cluster);
     if (!err)
         record(server, cluster, now->tv_sec);
     os_handle_close(server);
@@ -51,7 +51,7 @@ static int set_time(const struct timespec *now)
 int clock_settime(clockid_t clock, const struct timespec *now)
 {
     const bool valid = clock == CLOCK_REALTIME && now->tv_sec >= 0 && now->tv_sec < SECONDS_MAX && now->tv_nsec >= 0 &&
-                       now->tv_nsec < SECOND_NS;
+                       now->tv_nsec < SIGNED_NS_PER_S;
     int error = EINVAL;
     if (valid)
         error = set_time(now);

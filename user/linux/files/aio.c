@@ -246,7 +246,8 @@ static bool reserve_event(struct context *c)
 {
     runtime_lock();
     const bool fits = !c->is_destroyed && unread_events(c) + c->in_flight < c->slots - 1;
-    c->in_flight += fits;
+    if (fits)
+        c->in_flight++;
     runtime_unlock();
     return fits;
 }

@@ -67,7 +67,8 @@ static void write_place(FILE *to, const struct topology *t, uint32_t id, uint32_
     uint32_t siblings = 0, cores = 0;
     for (const uint32_t *other = t->apic_ids; other < t->apic_ids + t->cpus; other++) {
         const bool shares_socket = (*other ^ id) >> bits == 0;
-        siblings += shares_socket;
+        if (shares_socket)
+            siblings++;
         if (shares_socket && *other % (1u << t->thread_bits) == 0)
             cores++;
     }

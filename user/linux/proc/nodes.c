@@ -3,6 +3,7 @@
 #include "proc_nodes.h"
 
 #include <base/assert.h>
+#include <base/fnv.h>
 #include <base/try.h>
 #include <string.h>
 #include <sys/param.h>
@@ -70,10 +71,7 @@ void node_path(const struct proc_tree *tree, uint64_t id, char path_out[PROC_PAT
 
 uint64_t inode_of_path(const char *path)
 {
-    uint32_t hash = 2166136261u; /* FNV-1a */
-    while (*path)
-        hash = (hash ^ (uint8_t)*path++) * 16777619u;
-    return hash | 1;
+    return fnv1a_32(path, strlen(path)) | 1;
 }
 
 /* The lowest number from `least` on for the wildcard with which the node ends, or -1. */
@@ -212,7 +210,7 @@ static bool name_entry(struct dirent *entry, const char *name, size_t length, in
 {
     const bool numbered = is_wildcard(name[length - 1]);
     entry->d_namlen = (unsigned char)snprintf(entry->d_name, sizeof entry->d_name, numbered ? "%.*s%d" : "%.*s",
-                                              (int)(length - numbered), name, number);
+                                              (int)(numbered ? length - 1 : length), name, number);
     entry->d_ino = inode_of_path(entry->d_name);
     entry->d_type = type;
     return true;

@@ -20,7 +20,7 @@ static bool is_drained(uint32_t own_node)
 {
     struct cluster_node row;
     return control_node_read(shoal_cluster(), os_deadline_ms(LOCAL_MS), own_node, &row) == E_OK &&
-           strncmp(row.note, "drained", strlen("drained")) == 0;
+           CLUSTER_NOTE_IS(&row, CLUSTER_NOTE_DRAINED);
 }
 
 static bool is_shutting_down(void)

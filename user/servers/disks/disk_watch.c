@@ -35,8 +35,8 @@ static void log_warnings(struct watch *watch, const struct disk_health *health)
         return;
     watch->logged |= health->warnings;
     watch->repeat_after = os_deadline_ms(REPEAT_MS);
-    os_log_warning("disks: warning: disk%u (%s) reports: %s", (unsigned)(watch - watches),
-                   health->serial[0] ? health->serial : health->model, health->warning_text);
+    os_log_event(LOG_EVENT_DISK_HEALTH, LOG_SEVERITY_WARNING, "disks: warning: disk%u (%s) reports: %s",
+                 (unsigned)(watch - watches), health->serial[0] ? health->serial : health->model, health->warning_text);
 }
 
 void watch_read(const struct disk *disk, struct disk_health *health_out)

@@ -6,7 +6,7 @@
 
 #include "buffer.h"
 
-#include <abi/log_severity.h>
+#include <abi/log_event.h>
 #include <abi/node_set.h>
 #include <vfs/caches.h> /* which the machine supplies too */
 
@@ -65,8 +65,9 @@ uint64_t host_member_until(uint32_t group, uint32_t user); /* as vfs_cluster_mem
 uint64_t host_random(void);
 uint64_t host_checksum(struct slice bytes);  /* blocks: checksum() with seed 0, while other tasks use other cores */
 void host_copy(void *to, struct slice from); /* blocks likewise */
-void host_log_at(struct fs *fs, enum log_severity severity, const char *format, ...)
-    __attribute__((format(printf, 3, 4)));
+void host_log_event(struct fs *fs, enum log_event event, enum log_severity severity, const char *format, ...)
+    __attribute__((format(printf, 4, 5)));
+#define host_log_at(fs, ...)      host_log_event(fs, LOG_EVENT_NONE, __VA_ARGS__)
 #define host_log(fs, ...)         host_log_at(fs, LOG_SEVERITY_INFO, __VA_ARGS__)
 #define host_log_warning(fs, ...) host_log_at(fs, LOG_SEVERITY_WARNING, __VA_ARGS__)
 #define host_log_error(fs, ...)   host_log_at(fs, LOG_SEVERITY_ERROR, __VA_ARGS__)
@@ -151,7 +152,6 @@ err_t host_space_shares_enable(struct fs *fs);
 err_t host_space_shares_get(struct fs *fs);
 err_t host_tally_get(struct fs *fs, uint32_t user, struct tally *tally, uint64_t *revision);
 err_t host_quota_get(struct fs *fs, uint32_t user, uint32_t resource, uint64_t *limit);
-void host_report(struct fs *fs, const char *kind, const char *text);         /* an event for the operator */
 void host_share_refused(struct fs *fs, uint32_t user, const char *resource); /* as os_share_refused */
 uint32_t host_format_level(struct fs *fs);                                   /* 0 if it is not known */
 /* The cluster's lock service; these block. A grant ends with this server or with its node's lease, but never freezes

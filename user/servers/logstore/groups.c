@@ -115,17 +115,6 @@ static uint32_t blocks_of(uint32_t bytes)
     return (bytes + BLOCK_BYTES - 1) / BLOCK_BYTES;
 }
 
-uint64_t store_room(const struct store *store)
-{
-    uint32_t most = blocks_of(sizeof(struct disk_group) + sizeof(struct disk_item) + LOG_APPEND_MAX), block;
-    while (most > 1 && place(store, most, RESERVE_BLOCKS, &block) != E_OK)
-        most /= 2;
-    if (place(store, most, RESERVE_BLOCKS, &block) != E_OK)
-        return 0;
-    uint64_t room = (uint64_t)most * BLOCK_BYTES - sizeof(struct disk_group) - sizeof(struct disk_item);
-    return room > LOG_APPEND_MAX ? LOG_APPEND_MAX : room;
-}
-
 static void begin_group(struct store *store)
 {
     if (store->pending_items > 0)

@@ -119,8 +119,6 @@ err_t store_snapshot_commit(struct store *store, const uint8_t sha256[32]);
 err_t store_adopt(struct store *store, const uint8_t sha256[32], const void *payload, uint32_t bytes);
 err_t store_snapshot_read(struct store *store, uint64_t offset, void *to, uint32_t bytes);
 
-/* Bytes that one more append may have now. */
-uint64_t store_room(const struct store *store);
 uint32_t store_used_percent(const struct store *store); /* of the record area */
 
 /* ---- between the store's own files ---- */

@@ -2,13 +2,13 @@
 #include "message.h"
 
 #include <base/assert.h>
+#include <base/time_units.h>
 #include <cli/lines.h>
 #include <stdarg.h>
 #include <string.h>
 #include <time.h>
 
 #define LINE_MAX_BYTES 76u /* of a line with encoded text */
-#define DAY_S          86400u
 #define REPLACEMENT    "\xef\xbf\xbd"
 #define WORD_BEGIN     " =?UTF-8?Q?"
 #define WORD_END       "?="
@@ -78,8 +78,8 @@ static void append_time(char subject[SUBJECT_BYTES], const struct mail_notice *n
 {
     const uint32_t s = notice->seconds;
     append(subject, ", %s time ", notice->type == MAIL_BEGIN ? "Queued" : "Run");
-    if (s >= DAY_S)
-        append(subject, "%u-", s / DAY_S);
+    if (s >= (uint32_t)S_PER_DAY)
+        append(subject, "%u-", s / (uint32_t)S_PER_DAY);
     append(subject, "%02u:%02u:%02u", s / 3600 % 24, s / 60 % 60, s % 60);
 }
 

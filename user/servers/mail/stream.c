@@ -2,6 +2,7 @@
 #include "stream.h"
 
 #include <arpa/inet.h>
+#include <base/assert.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <netdb.h>
@@ -210,6 +211,7 @@ static SSL *new_client(const struct relay *relay)
 
 bool stream_start_tls(struct stream *s, const struct relay *relay)
 {
+    ASSERT(s->fd >= 0 && !s->ssl);
     if (s->at != s->used)
         return fail(s, "it has sent more than its answer to STARTTLS");
     s->ssl = new_client(relay);
@@ -241,6 +243,7 @@ bool stream_write(struct stream *s, const char *from, size_t bytes)
 
 static bool fill_input(struct stream *s)
 {
+    ASSERT(s->at == s->used); /* no input is overwritten unread */
     const int count = s->ssl ? SSL_read(s->ssl, s->input, sizeof s->input) : receive_some(s, s->input, sizeof s->input);
     s->at = 0;
     s->used = count > 0 ? (size_t)count : 0;
@@ -249,6 +252,7 @@ static bool fill_input(struct stream *s)
 
 bool stream_read_line(struct stream *s, char *line, size_t capacity)
 {
+    ASSERT(capacity > 0 && s->at <= s->used && s->used <= sizeof s->input);
     for (size_t length = 0; s->at < s->used || fill_input(s);) {
         const char c = s->input[s->at++];
         if (c == '\n') {

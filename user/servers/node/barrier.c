@@ -7,6 +7,8 @@
  *      One that is stopping has its own time limits. A node of release 0.6 or earlier never coordinates. */
 #include "server.h"
 
+#include <base/assert.h>
+
 #define POLL_US 100000u
 
 static _Atomic bool all_stopped;
@@ -19,6 +21,7 @@ bool barrier_is_passed(void)
 /* Higher nodes ask less often, so that the coordinator of 1,000 nodes gets about 2,000 calls a second. */
 static uint32_t pause_us(uint32_t node)
 {
+    ASSERT(node > 0);
     return POLL_US * (1 + (node - 1) / NODES_MAX);
 }
 
@@ -54,7 +57,7 @@ static bool follow_coordinator(uint32_t own_node, uint64_t deadline)
 {
     struct members m = {0};
     for (const struct cluster_node *n = members_next(&m); n && n->node < own_node; n = members_next(&m))
-        if (n->state == MEMBER_UP && await(n->node, read_coordinator, deadline, pause_us(own_node)))
+        if (n->state == CLUSTER_NODE_UP && await(n->node, read_coordinator, deadline, pause_us(own_node)))
             return true;
     return false;
 }
@@ -65,7 +68,7 @@ static uint32_t coordinate(uint32_t own_node, uint64_t deadline)
     struct members m = {0};
     uint32_t highest = own_node;
     for (const struct cluster_node *n = members_next(&m); n; n = members_next(&m)) {
-        if (n->state != MEMBER_UP || n->node == own_node)
+        if (n->state != CLUSTER_NODE_UP || n->node == own_node)
             continue;
         (void)await(n->node, read_member, deadline, POLL_US);
         highest = n->node;
@@ -78,6 +81,7 @@ void barrier_await(uint32_t own_node, uint64_t deadline)
     if (!own_node)
         return;
     const uint32_t slowest = follow_coordinator(own_node, deadline) ? own_node : coordinate(own_node, deadline);
+    ASSERT(shutdown_has_begun()); /* others take this as the word that this node has stopped its work */
     all_stopped = true;
     usleep(LINGER_US + pause_us(slowest));
 }

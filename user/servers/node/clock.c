@@ -13,15 +13,15 @@
 #include <idl/net.h>
 
 #define CLOCK_KEY          NODE_KEY_PREFIX "clock"
-#define NTP_VALID_NS       (1024 * SECOND_NS)
+#define NTP_VALID_NS       (1024 * NS_PER_S)
 #define NTP_UNCERTAINTY_NS 1000000u
-#define SILENCE_NS         (20 * SECOND_NS)
-#define SURVEY_WAIT_NS     (3 * SECOND_NS) /* for the members that boot last */
-#define HARDWARE_NS        (3600 * SECOND_NS)
-#define NOTABLE_NS         (2 * (int64_t)SECOND_NS) /* a hardware clock counts whole seconds */
-#define RETRY_MAX_NS       (64 * SECOND_NS)
-#define YEAR_2100_NS       (4102444800 * SECOND_NS)
-#define SPREAD_NS          (SECOND_NS / 4) /* for each 64 nodes, lest all ask a new leader at once */
+#define SILENCE_NS         (20 * NS_PER_S)
+#define SURVEY_WAIT_NS     (3 * NS_PER_S) /* for the members that boot last */
+#define HARDWARE_NS        (3600 * NS_PER_S)
+#define NOTABLE_NS         (2 * (int64_t)NS_PER_S) /* a hardware clock counts whole seconds */
+#define RETRY_MAX_NS       (64 * NS_PER_S)
+#define YEAR_2100_NS       (4102444800 * NS_PER_S)
+#define SPREAD_NS          (NS_PER_S / 4) /* for each 64 nodes, lest all ask a new leader at once */
 
 static struct {
     struct os_mutex lock; /* of all but the last three fields, which are the thread's */
@@ -51,7 +51,7 @@ static void correct(void)
                sets_hardware, 0);
     if (!notable)
         return;
-    const long long seconds = llabs(c.step_ns) / (long long)SECOND_NS;
+    const long long seconds = llabs(c.step_ns) / (long long)NS_PER_S;
     const char *direction = c.step_ns > 0 ? "forward" : "back";
     os_log("clock: set %s by %lld s", direction, seconds);
     event_add("clock", THIS_NODE, "the clock was set %s by %lld s", direction, seconds);
@@ -124,10 +124,10 @@ static void report_silence(bool silent)
 
 static void schedule(bool succeeded)
 {
-    own.retry_ns = succeeded ? 0 : own.retry_ns + own.retry_ns / 4 + SECOND_NS / 20;
+    own.retry_ns = succeeded ? 0 : own.retry_ns + own.retry_ns / 4 + NS_PER_S / 20;
     if (own.retry_ns >= RETRY_MAX_NS)
         own.retry_ns = RETRY_MAX_NS;
-    own.due_ns = shoal_now_ns() + (succeeded ? own.steer.interval_s * SECOND_NS : own.retry_ns);
+    own.due_ns = shoal_now_ns() + (succeeded ? own.steer.interval_s * NS_PER_S : own.retry_ns);
 }
 
 static void follow_leader(uint32_t leader, uint64_t generation)
@@ -216,7 +216,7 @@ static bool synchronize(void)
         lead(status.node, generation, ntp == E_AGAIN);
     else if (shoal_now_ns() >= own.due_ns)
         follow_leader(leader, generation);
-    return (!clock_is_set() || own.generation < generation) && own.retry_ns < SECOND_NS;
+    return (!clock_is_set() || own.generation < generation) && own.retry_ns < NS_PER_S;
 }
 
 void clock_thread(void)
@@ -254,8 +254,8 @@ static bool is_bound_to_ntp(void)
         return true;
     const uint32_t own_node = status_read().node;
     for (const struct cluster_node *n = members_next(&m); n; n = members_next(&m))
-        if (n->state == MEMBER_UP && n->node != own_node && !control_clock_read(shoal_cluster(), n->node, 1, &c) &&
-            c.source == CLOCK_SOURCE_NTP)
+        if (n->state == CLUSTER_NODE_UP && n->node != own_node &&
+            !control_clock_read(shoal_cluster(), n->node, 1, &c) && c.source == CLOCK_SOURCE_NTP)
             return true;
     return false;
 }

@@ -4,6 +4,7 @@
  */
 #include "server.h"
 
+#include <base/assert.h>
 #include <base/levels.h>
 #include <base/try.h>
 #include <control/cluster.h>
@@ -104,6 +105,7 @@ void encryption_convert_log_disk(uint32_t own_node)
 {
     if (!log_disk.is_due)
         return;
+    ASSERT(shutdown_has_begun()); /* the node cannot work without its log */
     if (log_disk.undrains)
         undrain(own_node);
     shutdown_renew();

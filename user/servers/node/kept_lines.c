@@ -112,6 +112,7 @@ void kept_lines_review(void)
     os_mutex_unlock(&lock);
     for (uint64_t after = 0; after < last && copy_next(after, &copy); after = copy.arrival)
         if (member_read(copy.node, &node) && copy.id == node.node_id[0] &&
-            (copy.has_ended || node.state != MEMBER_UP) && !control_lines_store(shoal_cluster(), &node, &copy.lines))
+            (copy.has_ended || node.state != CLUSTER_NODE_UP) &&
+            !control_lines_store(shoal_cluster(), &node, &copy.lines))
             mark_stored(copy.arrival);
 }

@@ -54,8 +54,12 @@ bool labels_apply(const struct cluster_status *status)
     list_changes(stored, wanted, changes);
     control_open(&c, shoal_cluster(), os_deadline_ms(LIMIT_MS));
     err_t err = control_node_label(&c, node, changes);
+    /* The scheduler also refuses a node that it does not know yet. Any other refusal is final. */
+    const bool is_known = err == E_CONFLICT && control_job_node_is_known(&c, status->node);
+    if (is_known)
+        err = control_node_label(&c, node, changes);
     control_close(&c);
-    if (err == E_INVALID || (err == E_CONFLICT && strstr(c.error, "limited"))) {
+    if (err == E_INVALID || (err == E_CONFLICT && is_known)) {
         os_log_error("node: cannot set the labels of shoal.conf: %s", c.error);
         return true;
     }

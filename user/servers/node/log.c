@@ -51,7 +51,7 @@ void log_review_holders(const struct cluster_status *status)
         const struct cluster_node *n = members_next_around(&m, status->node);
         if (!n)
             break;
-        if (n->state == MEMBER_UP) {
+        if (n->state == CLUSTER_NODE_UP) {
             next[count].node = n->node;
             next[count++].boot = n->boot_id[0];
         }
@@ -109,6 +109,7 @@ struct line {
     char stored[LINE_BYTES];
     const char *text; /* without the time stamp */
     uint64_t at_ns;   /* monotonic */
+    enum log_event event;
     enum log_severity severity;
 };
 
@@ -120,7 +121,7 @@ static void read_stamp(struct line *line)
     line->at_ns = shoal_now_ns();
     if (line->stored[0] != '[' || *at != '.')
         return;
-    line->at_ns = seconds * SECOND_NS + strtoull(at + 1, &at, 10) * 1000;
+    line->at_ns = seconds * NS_PER_S + strtoull(at + 1, &at, 10) * 1000;
     line->text = strncmp(at, "] ", 2) == 0 ? at + 2 : at;
 }
 
@@ -129,7 +130,7 @@ static void read_stamp(struct line *line)
 static bool read_line(uint64_t *position, struct line *line)
 {
     uint64_t next;
-    const uint32_t bytes = read_log(OP_SYSTEM_LOG_READ_SEVERITIES, *position, line->stored, LINE_BYTES, &next);
+    const uint32_t bytes = read_log(OP_SYSTEM_LOG_READ_EVENTS, *position, line->stored, LINE_BYTES, &next);
     uint32_t length = 0;
     while (length < bytes && !log_is_severity((uint8_t)line->stored[length]))
         length++;
@@ -138,15 +139,20 @@ static bool read_line(uint64_t *position, struct line *line)
     *position = next - bytes + length + 1;
     line->severity = (enum log_severity)line->stored[length];
     line->stored[length] = 0;
+    line->event = LOG_EVENT_NONE;
+    if (log_is_event((uint8_t)line->stored[0])) {
+        line->event = (enum log_event)line->stored[0];
+        line->stored[0] = '[';
+    }
     read_stamp(line);
     return true;
 }
 
-bool log_has_line(uint64_t from, const char *prefix)
+bool log_has_event(uint64_t from, enum log_event event)
 {
     struct line line;
     while (read_line(&from, &line))
-        if (strncmp(line.text, prefix, strlen(prefix)) == 0)
+        if (line.event == event)
             return true;
     return false;
 }
@@ -169,7 +175,7 @@ void log_thread(void)
     uint64_t observed = has_restarted() ? log_end() : 0, forwarded = observed, bits;
     for (bool woken = true;;) {
         while (read_line(&observed, &line))
-            observe_log_line(line.text);
+            observe_log_line(line.event, line.text);
         if (woken)
             send_end();
         const bool done = !os_setting("syslog") || forward(&forwarded);

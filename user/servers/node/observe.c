@@ -3,14 +3,12 @@
 #include "repeats.h"
 #include "server.h"
 
-#include <base/log_prefixes.h>
 #include <base/shares.h>
 #include <control/storage.h>
-#include <jobs/registration.h>
 #include <os/account.h>
 
-#define REPEAT_NS (600 * SECOND_NS) /* between events for crashing servers, lest they displace all others */
-#define STORE_NS  (10 * SECOND_NS)
+#define REPEAT_NS (600 * NS_PER_S) /* between events for crashing servers, lest they displace all others */
+#define STORE_NS  (10 * NS_PER_S)
 #define RESTARTED "the node server restarted; any events that it had not committed are missing, but may be in `log`"
 
 struct last_restart {
@@ -63,19 +61,12 @@ void observe_store(const struct cluster_status *status)
     free(storage);
 }
 
-static bool begins(const char *text, const char *prefix)
-{
-    return strncmp(text, prefix, strlen(prefix)) == 0;
-}
-
-/* `text` follows SHARE_LOG_PREFIX. */
+/* `text` has SHARE_LOG_FORMAT. */
 static void observe_refusal(const char *text)
 {
     char name[ACCOUNT_NAME_MAX + 1], *rest;
-    const uint32_t user = (uint32_t)strtoul(text, &rest, 10);
-    if (!begins(rest, ": "))
-        return;
-    const char *resource = rest + strlen(": ");
+    const uint32_t user = (uint32_t)strtoul(text + strcspn(text, "0123456789"), &rest, 10);
+    const char *resource = rest + strspn(rest, ": ");
     if (user == OWNER_ADMIN)
         event_add("share", THIS_NODE, "even the reserve of %s is used up", resource);
     else if (user == OWNER_USER_ROLE)
@@ -89,44 +80,89 @@ static void observe_refusal(const char *text)
 static bool is_news(const char *text)
 {
     static struct repeats repeats;
-    return repeat_is_due(&repeats, text, shoal_now_ns() / SECOND_NS);
+    return repeat_is_due(&repeats, text, shoal_now_ns() / NS_PER_S);
 }
 
-void observe_log_line(const char *text)
+/* Skips what begins a line of the log but would not fit an event: labels such as "net: bond: ", and a panic's frame. */
+static const char *without_labels(const char *line)
 {
-    static uint64_t quiet_until_ns, failing_since_ns;
-    const bool crashed = strstr(text, " ended: fault") || strstr(text, " ended: out of memory");
-    if (begins(text, "| *** panic")) {
-        event_add("crash", THIS_NODE, "the previous boot ended in a %s", text + strlen("| *** "));
-    } else if (begins(text, "watchdog0: the previous boot ended")) {
-        event_add("crash", THIS_NODE, "%s", text + strlen("watchdog0: "));
-    } else if (begins(text, "supervisor: ") && crashed && shoal_now_ns() >= quiet_until_ns) {
-        quiet_until_ns = shoal_now_ns() + REPEAT_NS;
-        event_add("crash", THIS_NODE, "%s", text + strlen("supervisor: "));
-    } else if (begins(text, SPINNING_LOG_PREFIX) && is_news(text)) {
-        event_add("crash", THIS_NODE, "the server %s", text + strlen(SPINNING_LOG_PREFIX));
-    } else if (begins(text, "power: the power button was pressed")) {
-        event_add("power", THIS_NODE, "the power button was pressed");
-    } else if (begins(text, "cluster: the log disk fails")) {
-        failing_since_ns = shoal_now_ns();
-    } else if (begins(text, "cluster: the log disk works again") && failing_since_ns) {
+    for (;;) {
+        line += strspn(line, "|* ");
+        const size_t word_bytes = strcspn(line, " ");
+        if (word_bytes == 0 || line[word_bytes - 1] != ':')
+            return line;
+        line += word_bytes;
+    }
+}
+
+static void observe_crash(const char *text)
+{
+    static uint64_t quiet_until_ns;
+    if (shoal_now_ns() < quiet_until_ns)
+        return;
+    quiet_until_ns = shoal_now_ns() + REPEAT_NS;
+    event_add("crash", THIS_NODE, "%s", text);
+}
+
+static void observe_log_disk(bool fails)
+{
+    static uint64_t failing_since_ns;
+    if (!fails && failing_since_ns)
         event_add("disk", THIS_NODE, "the node refused requests for %.1f s because of its log disk",
-                  (double)(shoal_now_ns() - failing_since_ns) / SECOND_NS);
-        failing_since_ns = 0;
-    } else if (begins(text, "disks: warning: ")) {
-        event_add("disk", THIS_NODE, "%s", text + strlen("disks: warning: "));
+                  (double)(shoal_now_ns() - failing_since_ns) / NS_PER_S);
+    failing_since_ns = fails ? shoal_now_ns() : 0;
+}
+
+void observe_log_line(enum log_event event, const char *line)
+{
+    const char *text = without_labels(line);
+    switch (event) {
+    case LOG_EVENT_PANIC:
+        event_add("crash", THIS_NODE, "the previous boot ended in a %s", text);
+        break;
+    case LOG_EVENT_WATCHDOG_RESET:
+        event_add("crash", THIS_NODE, "%s", text);
+        break;
+    case LOG_EVENT_SERVER_CRASHED:
+        observe_crash(text);
+        break;
+    case LOG_EVENT_SERVER_SPINS:
+        if (is_news(line))
+            event_add("crash", THIS_NODE, "the server %s", text);
+        break;
+    case LOG_EVENT_POWER_BUTTON:
+        event_add("power", THIS_NODE, "%s", text);
+        break;
+    case LOG_EVENT_LOG_DISK_FAILS:
+    case LOG_EVENT_LOG_DISK_WORKS:
+        observe_log_disk(event == LOG_EVENT_LOG_DISK_FAILS);
+        break;
+    case LOG_EVENT_DISK_HEALTH:
+        event_add("disk", THIS_NODE, "%s", text);
         disk_health_refresh();
-    } else if (begins(text, BOND_LOG_PREFIX)) {
-        event_add("bond", THIS_NODE, "%s", text + strlen(BOND_LOG_PREFIX));
-    } else if (begins(text, SHARE_LOG_PREFIX) && is_news(text)) {
-        observe_refusal(text + strlen(SHARE_LOG_PREFIX));
-    } else if (begins(text, OBSTACLE_LOG_PREFIX) && is_news(text)) {
-        event_add("tasks", THIS_NODE, "%s", text + strlen("jobs: "));
-    } else if (begins(text, "fs: snapshot: ")) {
-        event_add("snapshot", 0, "%s", text + strlen("fs: snapshot: "));
-    } else if (begins(text, "fs: disk: ")) {
-        event_add("disk", 0, "%s", text + strlen("fs: disk: "));
-    } else if (begins(text, "fs: ") && (strstr(text, "partition") || strstr(text, "disk") || strstr(text, "store"))) {
+        break;
+    case LOG_EVENT_BOND_LINK:
+        event_add("bond", THIS_NODE, "%s", text);
+        break;
+    case LOG_EVENT_SHARE_REFUSED:
+        if (is_news(line))
+            observe_refusal(text);
+        break;
+    case LOG_EVENT_TASKS_BLOCKED:
+        if (is_news(line))
+            event_add("tasks", THIS_NODE, "%s", text);
+        break;
+    case LOG_EVENT_SNAPSHOT:
+        event_add("snapshot", 0, "%s", text);
+        break;
+    case LOG_EVENT_DATA_SPACE:
+        event_add("disk", 0, "%s", text);
+        break;
+    case LOG_EVENT_STORE_SUSPECT:
         store_suspect = true;
+        break;
+    case LOG_EVENT_WRITES_LOST: /* a shutdown looks for it */
+    case LOG_EVENT_NONE:
+        break;
     }
 }

@@ -57,7 +57,7 @@ static void compare_presence(struct review *r, const struct cluster_node *n, con
                              const struct member *is)
 {
     const uint8_t *ip = (const uint8_t *)&n->ipv4;
-    if (is->state == MEMBER_REMOVED && was->state != MEMBER_REMOVED) {
+    if (is->state == CLUSTER_NODE_REMOVED && was->state != CLUSTER_NODE_REMOVED) {
         event_add("removal", n->node, "%s was removed", n->name);
     } else if (was->id != is->id) {
         if (is_told_singly(r, JOINED, n->node))
@@ -66,10 +66,10 @@ static void compare_presence(struct review *r, const struct cluster_node *n, con
     } else if (was->boot != is->boot) {
         if (is_told_singly(r, BOOTED, n->node))
             event_add("join", n->node, "%s has booted and joined again", n->name);
-    } else if (is->state == MEMBER_UP && was->state != MEMBER_UP) {
+    } else if (is->state == CLUSTER_NODE_UP && was->state != CLUSTER_NODE_UP) {
         if (is_told_singly(r, RETURNED, n->node))
             event_add("join", n->node, "%s can be reached again", n->name);
-    } else if (is->state != MEMBER_UP && was->state == MEMBER_UP && is_told_singly(r, LOST, n->node)) {
+    } else if (is->state != CLUSTER_NODE_UP && was->state == CLUSTER_NODE_UP && is_told_singly(r, LOST, n->node)) {
         event_add("loss", n->node, "%s is down or cut off", n->name);
     }
 }
@@ -78,7 +78,7 @@ static void compare_member(struct review *r, const struct cluster_node *n, const
                            struct member *record)
 {
     char text[CONTROL_VERSION_BYTES];
-    const bool up = n->state == MEMBER_UP, same = record->id == (uint32_t)n->node_id[0];
+    const bool up = n->state == CLUSTER_NODE_UP, same = record->id == (uint32_t)n->node_id[0];
     const struct member was = same ? *record : (struct member){.id = record->id, .voter = (uint8_t)n->voter};
     const struct member is = {.id = (uint32_t)n->node_id[0],
                               .boot = (uint32_t)n->boot_id[0],
@@ -87,8 +87,8 @@ static void compare_member(struct review *r, const struct cluster_node *n, const
                               .state = (uint8_t)n->state,
                               .voter = (uint8_t)n->voter,
                               .log_failing = up ? (uint8_t)n->log_failing : was.log_failing,
-                              .name_refused = strstr(n->note, "duplicate name") != NULL};
-    if (!same || !up || version->joined || is.boot != was.boot || was.state == MEMBER_UP || n->log_failing)
+                              .name_refused = CLUSTER_NOTE_IS(n, CLUSTER_NOTE_NAME_REFUSED)};
+    if (!same || !up || version->joined || is.boot != was.boot || was.state == CLUSTER_NODE_UP || n->log_failing)
         compare_presence(r, n, &was, &is);
     else
         return; /* it is heard, but the tables do not say yet whether it has rebooted */
@@ -98,7 +98,7 @@ static void compare_member(struct review *r, const struct cluster_node *n, const
         event_add("disk", n->node, "%s has a new log: its disk was replaced, or `raft wipe` ran there", n->name);
     if (was.image && is.image != was.image && is_told_singly(r, UPGRADED, n->node))
         event_add("upgrade", n->node, "%s now runs %s", n->name, control_version_text(version, text));
-    if (is.voter != was.voter && is.state != MEMBER_REMOVED)
+    if (is.voter != was.voter && is.state != CLUSTER_NODE_REMOVED)
         event_add("vote", n->node, "%s %s", n->name, is.voter ? "is now a voter" : "no longer votes");
     if (is.log_failing != was.log_failing)
         event_add("disk", n->node, "%s: %s", n->name, is.log_failing ? n->note : "its log disk works again");

@@ -7,8 +7,8 @@
 
 #define QUEUE_MAX       256u
 #define PERIOD_MS       2000u
-#define FIRST_WINDOW_NS (SECOND_NS / 1000)
-#define NODE_WINDOW_NS  (SECOND_NS / 50)
+#define FIRST_WINDOW_NS (NS_PER_S / 1000)
+#define NODE_WINDOW_NS  (NS_PER_S / 50)
 #define BIT_WAKE        1u
 
 struct pending {
@@ -171,7 +171,7 @@ bool events_flush(void)
     struct cluster_status status;
     os_mutex_lock(&queue.flushing);
     struct pending *p = queue.first;
-    const bool timed = clock_is_set() || (p && shoal_now_ns() - p->at_ns > 10 * SECOND_NS);
+    const bool timed = clock_is_set() || (p && shoal_now_ns() - p->at_ns > 10 * NS_PER_S);
     if (p && timed && !shoal_cluster_status(shoal_cluster(), DEADLINE_NEVER, &status) && can_commit(&status))
         while (p && store(p, &status))
             p = take_out_first();

@@ -6,6 +6,7 @@
 
 #include <abi/encryption.h>
 #include <abi/node_set.h>
+#include <base/time_units.h>
 #include <control/events.h>
 #include <control/node.h>
 #include <idl/cluster.h>
@@ -23,10 +24,9 @@
 #include <string.h>
 #include <unistd.h>
 
-#define SECOND_NS 1000000000ull
 #define ANSWER_MS 2000u /* of another node, or of the quorum */
 
-enum { MEMBER_UP = 1, MEMBER_DOWN = 2, MEMBER_REMOVED = 3, ROLE_LEADER = 4 };
+enum { ROLE_LEADER = 4 };
 
 /* A walk through the nodes in rising order, from the number `position` on. The rest starts out zeroed. */
 struct members {
@@ -82,7 +82,7 @@ void observe_members(const struct cluster_status *status);
 /* observe.c: for the recorder's thread; these block. */
 void observe_restart(const struct cluster_status *status);
 void observe_store(const struct cluster_status *status);
-void observe_log_line(const char *text); /* for the log's thread; it does not block */
+void observe_log_line(enum log_event event, const char *line); /* for the log's thread; it does not block */
 
 /* disk_health.c */
 void disk_health_init(void);
@@ -103,7 +103,7 @@ bool labels_apply(const struct cluster_status *status);
 void log_init(void);
 void log_thread(void);
 uint64_t log_end(void);
-bool log_has_line(uint64_t from, const char *prefix);
+bool log_has_event(uint64_t from, enum log_event event);
 void log_review_holders(const struct cluster_status *status);
 void log_store_end(const struct cluster_status *status); /* blocks; for a shutdown, which no other node may outlast */
 

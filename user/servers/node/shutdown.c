@@ -146,7 +146,7 @@ static void commit_files(uint64_t log_position)
     handle_t files;
     if (shoal_data_service(&files))
         return;
-    if (fs_sync(files, os_deadline_ms(FILES_MS)) || log_has_line(log_position, "fs: writes were lost")) {
+    if (fs_sync(files, os_deadline_ms(FILES_MS)) || log_has_event(log_position, LOG_EVENT_WRITES_LOST)) {
         event_add("power", THIS_NODE, WRITES_LOST);
         warn_on_console("tty0");
         warn_on_console("tty2");
@@ -164,7 +164,7 @@ static void hand_over(uint32_t own_node)
         const struct cluster_node *n = members_next(&m);
         if (!n)
             break;
-        if (n->voter && n->state == MEMBER_UP && n->node != own_node &&
+        if (n->voter && n->state == CLUSTER_NODE_UP && n->node != own_node &&
             cluster_members(shoal_cluster(), deadline, CLUSTER_MEMBERS_TRANSFER, n->node, &refused, words))
             return;
     }

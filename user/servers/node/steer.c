@@ -1,9 +1,10 @@
 #include "steer.h"
 
-#define SECOND_NS      1000000000
+#include <base/time_units.h>
+
 #define DRIFT_MAX_PPB  12000000
-#define BASELINE_NS    (1024ull * SECOND_NS) /* the drift is measured over one to two of these */
-#define GOOD_NS        2000000               /* while the line misses by less, readings become rarer */
+#define BASELINE_NS    (1024ull * SIGNED_NS_PER_S) /* the drift is measured over one to two of these */
+#define GOOD_NS        2000000                     /* while the line misses by less, readings become rarer */
 #define INTERVAL_MIN_S 2u
 #define INTERVAL_MAX_S 128u
 #define SLEW_S         2 /* a small error shrinks at the rate that would end it in this time */
@@ -23,7 +24,7 @@ static int64_t clamp(int64_t x, int64_t limit)
 static uint64_t predict(const struct steer *s, uint64_t at_ns)
 {
     const int64_t elapsed_ns = (int64_t)(at_ns - s->last.at_ns);
-    return s->last.time_ns + (uint64_t)(elapsed_ns + (int64_t)((__int128)elapsed_ns * s->drift_ppb / SECOND_NS));
+    return s->last.time_ns + (uint64_t)(elapsed_ns + (int64_t)((__int128)elapsed_ns * s->drift_ppb / SIGNED_NS_PER_S));
 }
 
 /* A difference that the readings' uncertainty explains says nothing about the drift. */
@@ -31,10 +32,10 @@ static void measure_drift(struct steer *s, const struct reading *r)
 {
     const int64_t span_ns = (int64_t)(r->at_ns - s->anchor.at_ns);
     const int64_t gain_ns = (int64_t)(r->time_ns - s->anchor.time_ns) - span_ns;
-    const int64_t expected_ns = (int64_t)((__int128)span_ns * s->drift_ppb / SECOND_NS);
-    if (span_ns >= SECOND_NS &&
+    const int64_t expected_ns = (int64_t)((__int128)span_ns * s->drift_ppb / SIGNED_NS_PER_S);
+    if (span_ns >= SIGNED_NS_PER_S &&
         magnitude(gain_ns - expected_ns) > (int64_t)(r->uncertainty_ns + s->anchor.uncertainty_ns))
-        s->drift_ppb = clamp((int64_t)((__int128)gain_ns * SECOND_NS / span_ns), DRIFT_MAX_PPB);
+        s->drift_ppb = clamp((int64_t)((__int128)gain_ns * SIGNED_NS_PER_S / span_ns), DRIFT_MAX_PPB);
     if (r->at_ns - s->next_anchor.at_ns >= BASELINE_NS) {
         s->anchor = s->next_anchor;
         s->next_anchor = *r;
@@ -49,7 +50,7 @@ static void read_less_often(struct steer *s)
 void steer_read(struct steer *s, const struct reading *r, bool new_reference)
 {
     const int64_t miss_ns = s->has_line ? magnitude((int64_t)(r->time_ns - predict(s, r->at_ns))) : INT64_MAX;
-    const int64_t drifted_ns = (int64_t)(r->at_ns - s->last.at_ns) / (SECOND_NS / DRIFT_MAX_PPB);
+    const int64_t drifted_ns = (int64_t)(r->at_ns - s->last.at_ns) / (SIGNED_NS_PER_S / DRIFT_MAX_PPB);
     const bool precise = r->uncertainty_ns <= GOOD_NS || r->uncertainty_ns <= s->last.uncertainty_ns;
     if (!precise && !new_reference && miss_ns <= (int64_t)r->uncertainty_ns) { /* the line is the better guess */
         read_less_often(s);

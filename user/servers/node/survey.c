@@ -38,12 +38,12 @@ struct survey clock_survey(const struct control_clock *own, uint32_t own_node, u
     for (n = members_next_around(&m, first); n; n = members_next_around(&m, first)) {
         if (asked >= SAMPLE_MAX && s.best.source != CLOCK_SOURCE_HARDWARE && s.best.generation >= generation)
             break;
-        if (n->node == own_node || n->state == MEMBER_REMOVED)
+        if (n->node == own_node || n->state == CLUSTER_NODE_REMOVED)
             continue;
         const bool is_sampled = count < SAMPLE_MAX;
-        if (n->state == MEMBER_UP)
+        if (n->state == CLUSTER_NODE_UP)
             asked++;
-        if (n->state != MEMBER_UP || !read_clock(n->node, is_sampled ? NULL : &s.best, &clock)) {
+        if (n->state != CLUSTER_NODE_UP || !read_clock(n->node, is_sampled ? NULL : &s.best, &clock)) {
             s.lacks_members = true;
             continue;
         }

@@ -9,10 +9,10 @@
 #include <sys/socket.h>
 #include <time.h>
 
-#define RESOLVE_NS    (300 * SECOND_NS) /* for which the server's address is used */
-#define RETRY_NS      (2 * SECOND_NS)
-#define CLOCK_WAIT_NS (60 * SECOND_NS) /* after the boot, for the node's name and the right time */
-#define COUNT_NS      (300 * SECOND_NS)
+#define RESOLVE_NS    (300 * NS_PER_S) /* for which the server's address is used */
+#define RETRY_NS      (2 * NS_PER_S)
+#define CLOCK_WAIT_NS (60 * NS_PER_S) /* after the boot, for the node's name and the right time */
+#define COUNT_NS      (300 * NS_PER_S)
 #define BURST         16u /* messages between two pauses: UDP has no flow control */
 #define DOUBLINGS_MAX 5u
 #define PAUSE_US      20000
@@ -111,7 +111,8 @@ bool syslog_send(const char *id, enum log_severity severity, uint64_t time_ms, c
     if (shoal_now_ns() >= server.renew_ns)
         renew(setting);
     const bool sent = server.socket >= 0 && send_message(id, severity, time_ms, text);
-    server.total += sent;
+    if (sent)
+        server.total++;
     if (!sent && server.socket >= 0) { /* the network server may have restarted */
         close(server.socket);
         server.socket = -1;

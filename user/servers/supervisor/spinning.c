@@ -8,7 +8,6 @@
  * A thread above the servers' priorities does this. It only reads the instances, and a Budget may go at any time. */
 #include "supervisor.h"
 
-#include <base/log_prefixes.h>
 #include <os/log.h>
 #include <os/service.h>
 #include <os/startup.h>
@@ -41,7 +40,8 @@ static void sample(const struct instance *instance, struct use *use, uint64_t sp
     use->programs_ns = programs_ns;
     if (!use->is_paused && use->starving_samples >= SAMPLES_TO_SPIN && percent >= (uint64_t)BUSY_PERCENT * cpus) {
         use->is_paused = true;
-        os_log_error(SPINNING_LOG_PREFIX "%s takes all CPU time, and is slowed down; `service stop %s` restarts it",
+        os_log_event(LOG_EVENT_SERVER_SPINS, LOG_SEVERITY_ERROR,
+                     "supervisor: busy: %s takes all CPU time, and is slowed down; `service stop %s` restarts it",
                      instance->name, instance->name);
     } else if (!use->is_paused && use->busy_samples == SAMPLES_TO_REPORT) {
         os_log_warning("supervisor: %s has taken a whole CPU for a minute", instance->name);

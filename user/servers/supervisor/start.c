@@ -272,14 +272,19 @@ static void take_down(uint32_t index)
     instance->process = instance->budget = HANDLE_NONE;
 }
 
+static enum log_event event_of_end(const struct process_info *info)
+{
+    return info->cause == EXIT_FAULT || info->cause == EXIT_MEMORY ? LOG_EVENT_SERVER_CRASHED : LOG_EVENT_NONE;
+}
+
 static enum log_severity severity_of_end(const struct process_info *info)
 {
-    if (info->cause == EXIT_FAULT || info->cause == EXIT_MEMORY)
+    if (event_of_end(info) == LOG_EVENT_SERVER_CRASHED)
         return LOG_SEVERITY_ERROR;
     return info->cause == EXIT_EXITED && info->code == 0 ? LOG_SEVERITY_INFO : LOG_SEVERITY_WARNING;
 }
 
-static void back_off(struct instance *instance, enum log_severity severity)
+static void back_off(struct instance *instance, enum log_event event, enum log_severity severity)
 {
     bool steady = now_ns() - instance->started_ns >= STEADY_NS;
     instance->backoff_ms = instance->backoff_ms == 0 || steady ? BACKOFF_FIRST_MS : instance->backoff_ms * 2;
@@ -288,8 +293,8 @@ static void back_off(struct instance *instance, enum log_severity severity)
     instance->restart_ns = now_ns() + instance->backoff_ms * 1000000;
     instance->state = INSTANCE_BACKING_OFF;
     instance->restarts++;
-    os_log_at(severity, "supervisor: %s ended: %s; starting it again in %u ms", instance->name, instance->last_end,
-              (unsigned)instance->backoff_ms);
+    os_log_event(event, severity, "supervisor: %s ended: %s; starting it again in %u ms", instance->name,
+                 instance->last_end, (unsigned)instance->backoff_ms);
 }
 
 /* A server that may not look up the new name space gets it by a restart. A terminal keeps its session. */
@@ -320,9 +325,10 @@ void instance_ended(uint32_t index)
     if (instance->device != NO_DEVICE && info.cause == EXIT_EXITED && info.code == DRIVER_EXIT_UNUSED)
         instance->last_end[0] = 0; /* its progress text gives the reason */
     else if (restart == RESTART_ALWAYS || (restart == RESTART_ON_FAILURE && failed))
-        back_off(instance, failed ? severity_of_end(&info) : LOG_SEVERITY_WARNING);
+        back_off(instance, event_of_end(&info), failed ? severity_of_end(&info) : LOG_SEVERITY_WARNING);
     else
-        os_log_at(severity_of_end(&info), "supervisor: %s ended: %s", instance->name, instance->last_end);
+        os_log_event(event_of_end(&info), severity_of_end(&info), "supervisor: %s ended: %s", instance->name,
+                     instance->last_end);
     take_down(index);
     instances_wake();
 }

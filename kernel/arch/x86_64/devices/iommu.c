@@ -146,8 +146,9 @@ void iommu_init(void)
             confined++;
     }
     all_confined = confined == device_count();
-    klog_at(sound ? LOG_SEVERITY_INFO : LOG_SEVERITY_ERROR, "iommu: VT-d confines %u of %u PCI functions%s", confined,
-            device_count(), sound ? "" : "; the DMAR table is damaged");
+    klog_event(LOG_EVENT_NONE, sound ? LOG_SEVERITY_INFO : LOG_SEVERITY_ERROR,
+               "iommu: VT-d confines %u of %u PCI functions%s", confined, device_count(),
+               sound ? "" : "; the DMAR table is damaged");
 }
 
 bool device_dma_protected(void)

@@ -59,7 +59,7 @@ void power_button_interrupt(void)
             continue;
         port_out16(port, PM1_POWER_BUTTON); /* a pending press would wake the machine again */
         console_serial_taken(1, false);
-        klog("power: the power button was pressed");
+        klog_event(LOG_EVENT_POWER_BUTTON, LOG_SEVERITY_INFO, "power: the power button was pressed");
         system_power_off();
         return;
     }

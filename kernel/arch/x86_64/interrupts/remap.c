@@ -62,6 +62,7 @@ static bool set_entry(uint32_t vector, uint32_t apic_id, bool level)
 {
     if (!table_phys)
         return false;
+    ASSERT(vector < 256); /* the size of the table */
     volatile uint64_t *entry = (uint64_t *)phys_to_virt(table_phys) + 2 * (size_t)vector;
     *entry = ENTRY_PRESENT | (level ? ENTRY_LEVEL : 0) | (uint64_t)vector << ENTRY_VECTOR_SHIFT |
              (uint64_t)apic_id << (extended ? ENTRY_X2APIC_SHIFT : ENTRY_XAPIC_SHIFT);

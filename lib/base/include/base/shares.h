@@ -28,9 +28,8 @@ static inline bool share_grants(uint32_t user, struct share_use use, uint64_t wa
     return wanted <= share_left(user, use);
 }
 
-/* A warning in a node's log that begins like this becomes an event. The user's id and the resource follow. */
-#define SHARE_LOG_PREFIX "share: refused to user "
-#define SHARE_LOG_FORMAT SHARE_LOG_PREFIX "%u: %s"
+/* The line of LOG_EVENT_SHARE_REFUSED. Its first number is the user's id, and the resource follows that and ": ". */
+#define SHARE_LOG_FORMAT "share: refused to user %u: %s"
 
 #define SHARE_REPORTS   16u
 #define SHARE_REPEAT_NS (600 * 1000000000ull)

@@ -10,6 +10,9 @@
 #define US_PER_S  1000000ull
 #define MS_PER_S  1000ull
 
+/* For arithmetic on times that can be negative. */
+#define SIGNED_NS_PER_S ((long long)NS_PER_S)
+
 #define S_PER_MINUTE 60ull
 #define S_PER_HOUR   3600ull
 #define S_PER_DAY    86400ull

@@ -74,3 +74,30 @@ static inline void *vector_grow(void *at, size_t item_bytes, size_t count, size_
         }                                                                                                              \
         added_item;                                                                                                    \
     })
+
+/* Serves GROW_ARRAY. Returns a block for at least `count + extra` items, which may be `at`, or returns NULL. */
+static inline void *vector_block_with_room(void *at, size_t item_bytes, size_t count, size_t extra,
+                                           vector_allocator *allocator)
+{
+    const size_t limit = PTRDIFF_MAX / 2 / item_bytes;
+    ASSERT(count <= limit && (at || count == 0));
+    if (extra > limit - count)
+        return NULL;
+    size_t capacity = 1;
+    if (count + extra > 1)
+        capacity = (size_t)2 << (63 - __builtin_clzll(count + extra - 1));
+    if (count > capacity / 2)
+        return at;
+    return allocator(at, capacity * item_bytes);
+}
+
+/* As VECTOR_RESERVE, for an array that consists only of the pointer `*array` and a count. Its capacity is at least the
+ * count rounded up to a power of two, so nothing else may allocate it. The caller adds the items and counts them. */
+#define GROW_ARRAY(array, count, extra, allocator)                                                                     \
+    __extension__({                                                                                                    \
+        const __auto_type growing = (array);                                                                           \
+        void *grown_block = vector_block_with_room(*growing, sizeof(__typeof__(**growing)), count, extra, allocator);  \
+        if (grown_block)                                                                                               \
+            *growing = grown_block;                                                                                    \
+        grown_block != NULL;                                                                                           \
+    })

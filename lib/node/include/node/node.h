@@ -10,7 +10,7 @@
 #pragma once
 
 #include <abi/cluster.h>
-#include <abi/log_severity.h>
+#include <abi/log_event.h>
 #include <abi/logstore.h>
 #include <abi/node_set.h>
 #include <abi/version.h>
@@ -82,7 +82,7 @@ struct node_hooks {
     void (*calls_waiting)(void *context, struct node_set *nodes);
     /* 32 bytes from the machine, fresh at each call; NULL or false: there are none. */
     bool (*entropy)(void *context, uint8_t bytes_out[32]);
-    void (*say)(void *context, enum log_severity severity, const char *line); /* to the kernel log */
+    void (*say)(void *context, enum log_event event, enum log_severity severity, const char *line); /* to the log */
 };
 
 struct node;
@@ -187,7 +187,7 @@ void node_keys_for_disks(struct node *n, uint64_t on_disks, struct disk_keys *ou
 bool node_keys_newest(const struct node *n, uint8_t key_out[NODE_KEY_BYTES]); /* false: there is none */
 /* The operation that drops the old key now. False: fewer than half of the voters have the new one. */
 bool node_keys_drop_now(struct node *n, struct tables_op *op_out);
-size_t node_keys_text(struct node *n, char *to, size_t room);
+size_t node_keys_text(struct node *n, char *to, size_t room, struct cluster_key_change *change_out);
 
 /* For people: role, log, members. */
 size_t node_raft_text(struct node *n, char *to, size_t room);

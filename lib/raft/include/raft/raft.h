@@ -432,10 +432,6 @@ void raft_commit_wanted(struct raft *r, struct raft_id to, uint64_t index);
 void raft_unreachable(struct raft *r, struct raft_id to);
 /* Starts an election (with pre-vote) now, if this node may: for tools and for the first election after genesis. */
 err_t raft_campaign(struct raft *r);
-/* Follower: stops honouring the leader it heard. */
-void raft_forget_leader(struct raft *r);
-/* For tools: this election timeout, from now, until it is drawn again. */
-void raft_set_election_timeout(struct raft *r, uint64_t timeout_ns);
 
 /* ---- snapshots and compaction ---- */
 

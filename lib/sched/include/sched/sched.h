@@ -505,7 +505,6 @@ void sched_halt(struct sched *s, const char *key);
 void sched_wake_nodes(struct sched *s);
 void sched_scale(struct sched *s, struct sched_job *job, uint32_t count, char refusal_out[JOB_TEXT_MAX + 1]);
 /* A report about an allocation that no longer exists is ignored. */
-void sched_report(struct sched *s, uint32_t node, uint64_t fence, const struct task_report *report);
 void sched_news(struct sched *s, uint32_t node, uint64_t fence, const struct task_news *news);
 void sched_stop_rank(struct sched *s, struct sched_job *job, uint32_t rank, char refusal_out[JOB_TEXT_MAX + 1]);
 /* The same, unless the rank runs or is saved. */
@@ -616,6 +615,8 @@ struct sched_job *sched_find_name(const struct sched *s, const char *name, uint3
 /* The job that a host name stands for, which is the same for all callers. */
 struct sched_job *sched_find_host(const struct sched *s, const char *name, uint32_t classes);
 void sched_describe(const struct sched *s, const struct sched_job *job, struct job_row *row_out);
+/* Whether its output or its history has to be stored in /data before it can go on. */
+bool sched_awaits_storage(const struct sched *s, const struct sched_job *job);
 void sched_summarize(const struct sched *s, const struct sched_job *job, struct job_summary *summary_out);
 /* The waiting jobs with an id above `after`. Returns the number of rows. */
 uint32_t sched_waits(struct sched *s, uint64_t after, struct job_wait_row *rows_out, uint32_t capacity);

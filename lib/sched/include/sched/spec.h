@@ -287,6 +287,8 @@ void sched_draft_remove(struct sched_draft *d, const char *item);
 void sched_draft_remove_all(struct sched_draft *d, char tag);
 /* One option, named as in a job file: the flag without its dashes. */
 bool sched_draft_option(struct sched_draft *d, const char *key, const char *value);
+/* What a valid value looks like, in words. NULL: there is no such option. */
+const char *sched_option_expects(const char *key);
 /* Whether the option was given. */
 bool sched_draft_has(const struct sched_draft *d, const char *key);
 /* Checks the options against each other. */

@@ -85,6 +85,14 @@ void os_log_at(enum log_severity severity, const char *format, ...)
     va_end(arguments);
 }
 
+void os_log_event(enum log_event event, enum log_severity severity, const char *format, ...)
+{
+    va_list arguments;
+    va_start(arguments, format);
+    log_arguments(format, arguments);
+    va_end(arguments);
+}
+
 bool has_logged(const char *text)
 {
     return strstr(log_text, text);

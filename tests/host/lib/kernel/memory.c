@@ -114,7 +114,8 @@ err_t memory_supply(struct object *o, uint64_t offset, const char *from, uint64_
             continue;
         if (pins && !free_pages)
             return E_NO_MEMORY;
-        free_pages -= pins;
+        if (pins)
+            free_pages--;
         *state = pins ? CLEAN : CACHED;
         memset(o->memory + offset + at, 0, PAGE_BYTES);
         memcpy(o->memory + offset + at, from + at, bytes - at < PAGE_BYTES ? bytes - at : PAGE_BYTES);

@@ -2,19 +2,16 @@
 #include <abi/roles.h>
 #include <abi/transfer.h>
 #include <base/assert.h>
+#include <base/vector.h>
 #include <stdarg.h>
 #include <string.h>
 
 #include "data.h"
 
-#define FIRST_ITEMS 16u
-
 void *grow(void *items, size_t item_bytes, size_t count)
 {
-    if (!count)
-        items = resize(items, FIRST_ITEMS * item_bytes);
-    else if (count >= FIRST_ITEMS && !(count & (count - 1)))
-        items = resize(items, 2 * count * item_bytes);
+    items = vector_block_with_room(items, item_bytes, count, 1, resize);
+    ASSERT(items);
     memset((char *)items + count * item_bytes, 0, item_bytes);
     return items;
 }

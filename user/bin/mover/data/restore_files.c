@@ -5,12 +5,12 @@
 #include <abi/binds.h>
 #include <abi/directory.h>
 #include <abi/roles.h>
+#include <base/time_units.h>
 #include <string.h>
 
 #include "data.h"
 
 #define REOPEN_FLAGS (OPEN_READ | OPEN_WRITE | OPEN_APPEND | OPEN_DIRECTORY | OPEN_NAME_ONLY | OPEN_BIND_BITS)
-#define SECOND_NS    1000000000u
 
 static _Noreturn void give_up_on(const struct data_file *saved, const char *why)
 {
@@ -53,7 +53,7 @@ static bool is_copy_of(const struct file_attributes *now, const struct data_file
         return true;
     if (saved->flags & OPEN_APPEND && now->bytes > then->bytes)
         return true;
-    return now->bytes == then->bytes && now->modified_ns / SECOND_NS == then->modified_ns / SECOND_NS;
+    return now->bytes == then->bytes && now->modified_ns / NS_PER_S == then->modified_ns / NS_PER_S;
 }
 
 static handle_t open_path(const struct data_file *saved)

@@ -4,6 +4,7 @@
 #include <abi/system_keys.h>
 #include <base/levels.h>
 #include <base/sha256.h>
+#include <base/vector.h>
 #include <errno.h>
 #include <shoal/keys.h>
 #include <stdlib.h>
@@ -83,13 +84,9 @@ static void skip_configuration(struct reader *r)
 
 static void defer_key(struct reader *r, uint64_t revision, const char *name)
 {
-    if ((r->long_count & (r->long_count + 1)) == 0) { /* 0, 1, 3, 7 ...: the array is full */
-        struct long_key *larger = realloc(r->long_keys, (2 * r->long_count + 1) * sizeof *larger);
-        if (!larger) {
-            r->error = "out of memory";
-            return;
-        }
-        r->long_keys = larger;
+    if (!GROW_ARRAY(&r->long_keys, r->long_count, 1, realloc)) {
+        r->error = "out of memory";
+        return;
     }
     r->long_keys[r->long_count] = (struct long_key){revision, ftell(r->file) - SHOAL_VALUE_MAX, strdup(name)};
     require(r, r->long_keys[r->long_count++].name, "out of memory");

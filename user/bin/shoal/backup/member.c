@@ -1,7 +1,7 @@
 /* Describes a file of a snapshot to libarchive. */
 #include "archive.h"
 
-#define SECOND_NS 1000000000
+#include <base/time_units.h>
 
 static void add_xattrs(struct archive_entry *to, const struct transfer_entry *e)
 {
@@ -44,7 +44,7 @@ void member_describe(const struct member *m, struct archive_entry *to)
     archive_entry_set_mode(to, AE_IFREG | e->mode);
     archive_entry_set_uid(to, e->user);
     archive_entry_set_gid(to, e->group);
-    archive_entry_set_mtime(to, modified_ns / SECOND_NS - (modified_ns % SECOND_NS < 0), 0);
+    archive_entry_set_mtime(to, modified_ns / SIGNED_NS_PER_S - (modified_ns % SIGNED_NS_PER_S < 0), 0);
     if (m->first_path) {
         archive_entry_copy_hardlink(to, m->first_path);
         return;

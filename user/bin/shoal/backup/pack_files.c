@@ -92,10 +92,12 @@ static uint32_t take_block(handle_t file, struct transfer_extent *extent)
 static void append_extents(struct bytes *extents, const struct transfer_extent *more, size_t count)
 {
     struct transfer_extent *last = extents->count ? (void *)(extents->at + extents->count - sizeof *last) : NULL;
-    const bool joins = last && count && last->offset + last->bytes == more->offset;
-    if (joins)
+    if (last && count && last->offset + last->bytes == more->offset) {
         last->bytes += more->bytes;
-    bytes_add(extents, more + joins, (count - joins) * sizeof *more);
+        more++;
+        count--;
+    }
+    bytes_add(extents, more, count * sizeof *more);
 }
 
 /* Appends some, and advances the offset. Returns whether the base's data is of no use from there on. */
@@ -187,7 +189,7 @@ static void pack_changes(const struct transfer_entry *e)
         found.count = 0;
         const bool is_cut = find_extents(since, e, &next, &found);
         struct transfer_extent *extents = (void *)found.at;
-        for (size_t i = 0; i < found.count / sizeof *extents; i += !extents[i].bytes) {
+        for (size_t i = 0; i < found.count / sizeof *extents; i += extents[i].bytes ? 0 : 1) {
             const uint64_t offset = extents[i].offset;
             const uint32_t count = take_block(file, &extents[i]);
             pack_differences(e->inode, offset, count, since ? read_block(old_file, offset, count, &old_block) : 0);

@@ -18,7 +18,7 @@ static struct {
 static bool node_is_up(uint32_t node)
 {
     struct cluster_node row;
-    return control_node_read(shoal_cluster(), soon(), node, &row) || row.state == CONTROL_NODE_UP;
+    return control_node_read(shoal_cluster(), soon(), node, &row) || row.state == CLUSTER_NODE_UP;
 }
 
 static err_t number_of(uint32_t node, uint64_t kernel_id, uint64_t *id_out)

@@ -23,7 +23,7 @@ static void draw_progress(const struct job_row *job)
 err_t await_finish(struct job_row *job, bool shows_progress)
 {
     bool terminal = shows_progress && isatty(STDERR_FILENO), warned = false;
-    char told[sizeof job->reason] = "";
+    char examined[sizeof job->reason] = "";
     err_t err = E_OK;
     while (!control_job_is_finished(job) && err != E_NOT_FOUND && err != E_NO_RIGHT) {
         if (terminal && job->name[0])
@@ -34,10 +34,12 @@ err_t await_finish(struct job_row *job, bool shows_progress)
         if (err)
             usleep(PROGRESS_MS * 1000);
         warned = err != E_OK;
-        if (!control_job_is_finished(job) && strstr(job->reason, STORE_MOUNT) && strcmp(job->reason, told) != 0) {
+        if (err || control_job_is_finished(job) || !job->reason[0] || strcmp(job->reason, examined) == 0)
+            continue;
+        strlcpy(examined, job->reason, sizeof examined);
+        if (control_job_awaits_storage(control(), job)) {
             fputs(terminal ? "\r\033[K" : "", stderr);
             fail("%s", job->reason);
-            strlcpy(told, job->reason, sizeof told);
         }
     }
     if (terminal)

@@ -42,7 +42,7 @@ static void say(const struct node_set *nodes, const char *what)
 static bool can_reboot(const struct rollout *r, uint32_t node)
 {
     const struct cluster_node *n = control_nodes_find(r->survey.nodes, node);
-    return n && n->state == CONTROL_NODE_UP && survey_is_member(&r->survey, node) &&
+    return n && n->state == CLUSTER_NODE_UP && survey_is_member(&r->survey, node) &&
            (r->force || survey_is_ready(&r->survey, node));
 }
 

@@ -9,6 +9,7 @@
 #include "../shoal.h"
 #include "rollout.h"
 
+#include <base/assert.h>
 #include <base/levels.h>
 #include <base/time_units.h>
 #include <control/encryption.h>
@@ -162,6 +163,7 @@ static int empty_disk(struct conversion *c, struct disk *d, uint32_t role)
 static int reboot_and_convert(struct conversion *c, const struct disk *d, uint32_t role)
 {
     const bool is_own = d->node == c->rollout.self;
+    ASSERT(d->row.states[DISK_ROLE_LOG] != PARTITION_NONE); /* rule 3: no other disk costs a reboot */
     struct control_power request = {
         .node = d->node, .how = CLUSTER_POWER_REBOOT, .is_lenient = true, .is_drained = true};
     if (control_power_begin(control(), &request))
@@ -236,6 +238,7 @@ static int convert_disk(struct conversion *c, struct disk *d)
 {
     struct rollout *r = &c->rollout;
     const bool has_log = d->row.states[DISK_ROLE_LOG] != PARTITION_NONE;
+    ASSERT(!c->is_dry && r->self != 0 && d->row.is_selected);
     if (d->node == r->self && getenv("SHOAL_JOB"))
         return fail("node %u runs this job, and would wait for it; run `nodes encrypt %u` elsewhere", d->node, d->node);
     if (!has_log && r->voters < VOTERS_MIN)

@@ -88,52 +88,62 @@ static int ask_with_key(uint32_t act)
 
 /* ---- a change of all ---- */
 
-static bool under_way(void)
+/* A kernel up to release 0.7 has only the words of CLUSTER_KEY_LOOK. They name at most 40 nodes of each kind. */
+static struct cluster_key_change change_of_released_kernel(const char *words)
 {
-    return strstr(text, "no change in progress") == NULL;
-}
-
-static unsigned long generation(void)
-{
-    return strtoul(text + strcspn(text, "0123456789"), NULL, 10);
-}
-
-/* The others may still be about to take the key. They can also be missing from a list that was too long. */
-static bool waits_for_the_absent_only(void)
-{
-    unsigned nodes = 0, absent = 0;
-    const char *at = strstr(text, "waits for ");
-    for (; at && *at && *at != '\n'; at++) {
-        nodes += strncmp(at, "node ", 5) == 0;
-        absent += strncmp(at, "(absent)", 8) == 0;
+    struct cluster_key_change change = {.generation = strtoul(words + strcspn(words, "0123456789"), NULL, 10),
+                                        .next_id = strstr(words, "no change in progress") ? 0 : UINT64_MAX};
+    uint32_t named = 0;
+    for (const char *at = strstr(words, "waits for "); at && *at && *at != '\n'; at++) {
+        if (strncmp(at, "node ", strlen("node ")) == 0)
+            named++;
+        if (strncmp(at, "(absent)", strlen("(absent)")) == 0)
+            change.awaited_absent++;
     }
-    return absent > 0 && absent == nodes && *at == '\n';
+    change.awaited_present = named - change.awaited_absent;
+    return change;
+}
+
+/* The words are in `text`, and are at least as new as the fields. */
+static int look(struct cluster_key_change *change_out)
+{
+    uint32_t refused, length;
+    const err_t err = cluster_key(cluster_handle(), os_deadline_ms(30000), CLUSTER_KEY_CHANGE, NULL, 0, &refused,
+                                  change_out, sizeof *change_out, &length);
+    if (err && err != E_INVALID)
+        return fail("%s", words_for(err));
+    const int status = ask(CLUSTER_KEY_LOOK, NULL);
+    if (err)
+        *change_out = change_of_released_kernel(text);
+    return status;
 }
 
 /* Until it is done: it also goes on without who looks. */
 static int rotate(void)
 {
     static char shown[sizeof text];
-    int status = ask(CLUSTER_KEY_LOOK, NULL);
-    unsigned long before = generation();
-    status = status ? status : ask(CLUSTER_KEY_ROTATE, NULL);
-    if (status == 0)
-        admin_action_record();
-    while (status == 0 && under_way()) {
+    struct cluster_key_change before, now;
+    if (look(&before) || ask(CLUSTER_KEY_ROTATE, NULL))
+        return 1;
+    admin_action_record();
+    for (;;) {
+        if (look(&now))
+            return 1;
+        if (!now.next_id)
+            break;
         if (strcmp(shown, text) != 0)
             fputs(text, stdout);
         fflush(stdout);
         strcpy(shown, text);
-        if (waits_for_the_absent_only())
+        if (now.awaited_absent > 0 && now.awaited_present == 0)
             return fail("the change stays open until the absent nodes are back; `key drop` ends it without them");
         usleep(300000);
-        status = ask(CLUSTER_KEY_LOOK, NULL);
     }
-    if (status == 0 && generation() == before)
+    if (now.generation == before.generation)
         return fail("the key change was cancelled; the previous key stays in use");
-    if (status == 0)
+    if (strcmp(shown, text) != 0)
         fputs(text, stdout);
-    return status;
+    return 0;
 }
 
 static const struct {

@@ -31,7 +31,7 @@ void data_note_lost(struct node_set *lost)
     const struct control_nodes *nodes = cluster_nodes_now();
     *lost = (struct node_set){0};
     for (const struct cluster_node *n = nodes->rows; n < nodes->rows + nodes->count; n++)
-        if (n->voter && n->state != CONTROL_NODE_UP)
+        if (n->voter && n->state != CLUSTER_NODE_UP)
             node_set_add(lost, n->node);
     for (uint32_t i = 0; report && i < report->status.store_count; i++)
         if (report->stores[i].state == FS_STORE_LOST)

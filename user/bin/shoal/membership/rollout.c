@@ -2,6 +2,7 @@
 #include "rollout.h"
 #include "../shoal.h"
 
+#include <base/assert.h>
 #include <control/node.h>
 #include <control/running_nodes.h>
 #include <control/storage.h>
@@ -60,6 +61,7 @@ static const struct control_storage *storage_report(void)
 struct node_set rollout_essential(const struct rollout *r)
 {
     const struct control_storage *report = storage_report();
+    ASSERT(r->survey.nodes); /* without a survey, no voter would be known */
     const bool knows_roster = report && report->status.health != FS_UNAVAILABLE;
     struct node_set essential = {0};
     for (uint32_t node = 1; node <= CLUSTER_NODES_MAX; node++) {
@@ -78,6 +80,7 @@ struct node_set rollout_first_of(const struct rollout *r, const struct node_set 
     if (r->force) /* there may be no scheduler to ask */
         return *nodes;
     const struct node_set with_members = control_member_nodes(control());
+    ASSERT(r->self != 0); /* rollout_begin has run, so this node can come last */
     struct node_set first = *nodes;
     node_set_subtract(&first, &with_members);
     node_set_remove(&first, r->self);
@@ -89,7 +92,7 @@ struct node_set rollout_first_of(const struct rollout *r, const struct node_set 
 static bool is_removed(uint32_t node)
 {
     struct cluster_node row;
-    return !control_node_read(shoal_cluster(), SHOAL_NEVER, node, &row) && row.state == CONTROL_NODE_REMOVED;
+    return !control_node_read(shoal_cluster(), SHOAL_NEVER, node, &row) && row.state == CLUSTER_NODE_REMOVED;
 }
 
 /* The leader makes one change at a time, and the diskless nodes of a batch come back as changes too. Any role would
@@ -173,6 +176,7 @@ int rollout_begin(struct rollout *r)
 
 int rollout_drain(uint32_t node)
 {
+    ASSERT(node >= 1 && node <= CLUSTER_NODES_MAX);
     node_set_add(&drained, node);
     renew_drain_notice();
     return set_role(node, CLUSTER_MEMBERS_DRAIN);
@@ -234,7 +238,7 @@ static void greet_voters(const struct survey *s)
 {
     uint32_t voters[CONTROL_ASKERS_MAX], count = 0;
     for (uint32_t i = 0; i < s->nodes->count && count < CONTROL_ASKERS_MAX; i++)
-        if (s->nodes->rows[i].voter && s->nodes->rows[i].state == CONTROL_NODE_UP)
+        if (s->nodes->rows[i].voter && s->nodes->rows[i].state == CLUSTER_NODE_UP)
             voters[count++] = s->nodes->rows[i].node;
     (void)control_ask_each(control(), count, greet, voters);
 }

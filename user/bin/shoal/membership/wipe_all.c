@@ -49,9 +49,9 @@ int wipe_other_nodes(const char *cluster_name)
     start_options.output = shoal_fd_handle(open("/dev/null", O_WRONLY));
     const struct control_nodes *nodes = cluster_nodes_now();
     for (const struct cluster_node *n = nodes->rows; n < nodes->rows + nodes->count; n++) {
-        if (!n->node || n->node == status.node || n->state == CONTROL_NODE_REMOVED)
+        if (!n->node || n->node == status.node || n->state == CLUSTER_NODE_REMOVED)
             continue;
-        if (n->state != CONTROL_NODE_UP)
+        if (n->state != CLUSTER_NODE_UP)
             node_set_add(&absent, n->node);
         else if (wipe_node(n->node, cluster_name))
             node_set_add(&wiped, n->node);

@@ -112,7 +112,7 @@ int clock_run(int argc, char **argv)
     if (!nodes->count)
         readings[count++] = (struct reading){.node = &alone, .is_own = true};
     for (const struct cluster_node *n = nodes->rows; n < nodes->rows + nodes->count; n++)
-        if (n->state != CONTROL_NODE_REMOVED)
+        if (n->state != CLUSTER_NODE_REMOVED)
             readings[count++] = (struct reading){.node = n, .is_own = n->node == status.node};
     (void)control_ask_each(control(), count, take_reading, readings);
     if (summary_is_wanted(&format, nodes->count))

@@ -56,8 +56,8 @@ static int power_off_all(void)
     const struct control_nodes *nodes = cluster_nodes_now();
     const bool are_many = control_nodes_are_many(nodes->count);
     for (const struct cluster_node *n = nodes->rows; n < nodes->rows + nodes->count; n++) {
-        const bool answers = n->state == CONTROL_NODE_UP;
-        if (n->node == status.node || n->state == CONTROL_NODE_REMOVED)
+        const bool answers = n->state == CLUSTER_NODE_UP;
+        if (n->node == status.node || n->state == CLUSTER_NODE_REMOVED)
             continue;
         if (answers && control_node_power(control(), n->node, CLUSTER_POWER_OFF_ALL))
             result = fail("%s", control()->error);
@@ -87,7 +87,7 @@ static bool is_admin(void)
 static bool is_up(uint32_t node)
 {
     struct cluster_node row;
-    return !control_node_read(shoal_cluster(), SHOAL_NEVER, node, &row) && row.state == CONTROL_NODE_UP;
+    return !control_node_read(shoal_cluster(), SHOAL_NEVER, node, &row) && row.state == CLUSTER_NODE_UP;
 }
 
 /* The warning comes first, because the caller's connection ends before the node knows what it has lost. */

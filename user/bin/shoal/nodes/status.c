@@ -137,7 +137,7 @@ static err_t read_obstacle(struct control *c, uint32_t row, void *context)
     const struct obstacles *o = context;
     struct registration registration;
     uint64_t fence;
-    if (o->nodes->rows[row].state == CONTROL_NODE_REMOVED)
+    if (o->nodes->rows[row].state == CLUSTER_NODE_REMOVED)
         return E_OK;
     const err_t err =
         registration_read(c->cluster, shoal_in_ms(OBSTACLES_MS), o->nodes->rows[row].node, &fence, &registration);

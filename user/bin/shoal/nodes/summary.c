@@ -2,6 +2,7 @@
 #include "../shoal.h"
 
 #include <base/compare.h>
+#include <base/vector.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -45,10 +46,8 @@ void summary_add(struct summary *s, uint32_t node, const char *note, const char 
     while (i < s->count && (strcmp(s->rows[i].columns, row.columns) != 0 || strcmp(s->rows[i].note, row.note) != 0))
         i++;
     if (i == s->count) {
-        struct summary_row *rows = realloc(s->rows, (s->count + 1) * sizeof *rows);
-        if (!rows)
+        if (!GROW_ARRAY(&s->rows, s->count, 1, realloc))
             exit(fail("out of memory"));
-        s->rows = rows;
         s->rows[s->count++] = row;
     }
     node_set_add(&s->rows[i].nodes, node);

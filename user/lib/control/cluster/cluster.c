@@ -2,6 +2,7 @@
 #include "../private.h"
 
 #include <base/try.h>
+#include <base/vector.h>
 #include <control/cluster.h>
 #include <control/health.h>
 #include <control/storage.h>
@@ -29,11 +30,9 @@ err_t control_level_read(handle_t cluster, uint32_t *level_out)
 
 static err_t append_versions(struct control_versions *v, const struct cluster_version *page, uint32_t count)
 {
-    struct cluster_version *rows = realloc(v->rows, (v->count + count) * sizeof *rows);
-    if (!rows)
+    if (!GROW_ARRAY(&v->rows, v->count, count, realloc))
         return E_NO_MEMORY;
-    memcpy(rows + v->count, page, count * sizeof *rows);
-    v->rows = rows;
+    memcpy(v->rows + v->count, page, count * sizeof *v->rows);
     v->count += count;
     return E_OK;
 }

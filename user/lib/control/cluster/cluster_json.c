@@ -73,6 +73,7 @@ void control_node_json(struct json *j, const struct cluster_node *n, enum contro
     json_bool(j, "voter", n->voter);
     json_bool(j, "durable", n->durable);
     json_bool(j, "log_failing", n->log_failing);
+    json_bool(j, "drained", CLUSTER_NOTE_IS(n, CLUSTER_NOTE_DRAINED));
     json_string(j, "address", n->ipv4 || api ? address : NULL);
     json_uint(j, "cpus", n->cpus);
     if (n->last_heard_ns != UINT64_MAX)

@@ -1,5 +1,6 @@
 #include "../private.h"
 
+#include <base/vector.h>
 #include <control/disk_health.h>
 #include <control/encryption.h>
 #include <control/node.h>
@@ -54,11 +55,9 @@ static void write_disk(struct json *j, const struct node_disks *d, uint32_t inde
 
 static err_t keep_disks(struct node_disks *d, const struct disk_health *page, uint32_t count)
 {
-    struct disk_health *rows = realloc(d->rows, (d->count + count) * sizeof *rows);
-    if (!rows)
+    if (!GROW_ARRAY(&d->rows, d->count, count, realloc))
         return E_NO_MEMORY;
-    memcpy(rows + d->count, page, count * sizeof *rows);
-    d->rows = rows;
+    memcpy(d->rows + d->count, page, count * sizeof *d->rows);
     d->count += count;
     return E_OK;
 }
@@ -142,7 +141,7 @@ err_t control_disks_write(struct control *c, struct json *j, const struct node_s
     struct node_set asked = {0};
     const err_t err = control_nodes_read(c->cluster, c->deadline, &list);
     for (const struct cluster_node *n = list.rows; n < list.rows + list.count; n++)
-        if (n->state == CONTROL_NODE_UP && (!only || node_set_has(only, n->node)))
+        if (n->state == CLUSTER_NODE_UP && (!only || node_set_has(only, n->node)))
             node_set_add(&asked, n->node);
     free(list.rows);
     if (err == E_NO_MEMORY)

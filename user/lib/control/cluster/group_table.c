@@ -1,4 +1,5 @@
 /* Collects the groups from their keys. A listing brings this node's copy up to date, so the values come from there. */
+#include <base/vector.h>
 #include <control/group_table.h>
 #include <os/account.h>
 #include <os/account_site.h>
@@ -9,11 +10,9 @@
 
 static err_t append_group(struct control_groups *groups, const struct control_group *group)
 {
-    struct control_group *more = realloc(groups->at, (groups->count + 1) * sizeof *more);
-    if (!more)
+    if (!GROW_ARRAY(&groups->at, groups->count, 1, realloc))
         return E_NO_MEMORY;
-    groups->at = more;
-    struct control_group *added = &more[groups->count++];
+    struct control_group *added = &groups->at[groups->count++];
     *added = *group;
     added->members = strdup("");
     return added->members ? E_OK : E_NO_MEMORY;
@@ -136,7 +135,7 @@ void control_groups_json(const struct control_groups *groups, struct json *j)
         if (groups->at[i].has_site_gid)
             json_uint(j, "site_gid", groups->at[i].site_gid);
         json_array(j, "members");
-        for (const char *name = groups->at[i].members; *name; name += *name == ',') {
+        for (const char *name = groups->at[i].members; *name; name += strspn(name, ",")) {
             const size_t length = strcspn(name, ",");
             json_text(j, NULL, name, length);
             name += length;

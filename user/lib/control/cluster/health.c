@@ -61,7 +61,7 @@ void control_note_storage(handle_t cluster, const struct cluster_status *status,
     for (struct cluster_node *node = nodes; storage && node < nodes + count; node++) {
         if (node->node == status->node && err && err != E_TIMED_OUT)
             add_note(node, "cannot serve /data; see `fs status`");
-        else if (node->state == CONTROL_NODE_UP)
+        else if (node->state == CLUSTER_NODE_UP)
             note_store(node, storage);
     }
     free(storage);

@@ -108,7 +108,7 @@ static err_t take_if_newer(struct control *c, uint32_t index, void *context)
     const struct cluster_node *holder = &s->nodes.rows[index];
     struct control_lines held;
     handle_t server;
-    if (holder == s->lost || holder->state != CONTROL_NODE_UP ||
+    if (holder == s->lost || holder->state != CLUSTER_NODE_UP ||
         cluster_node_service(c->cluster, os_deadline_ms(ANSWER_MS), holder->node, NODE_OFFER, &server))
         return E_OK;
     const err_t err = node_last_lines(server, os_deadline_ms(ANSWER_MS), s->lost->node, s->lost->node_id[0],

@@ -1,6 +1,7 @@
 /* The list of the nodes, and sets of them as text. */
 #include "../private.h"
 
+#include <base/vector.h>
 #include <control/cluster.h>
 #include <control/nodes.h>
 #include <os/nodes.h>
@@ -9,11 +10,9 @@
 
 static err_t append(struct control_nodes *list, const struct cluster_node *page, uint32_t count)
 {
-    struct cluster_node *rows = realloc(list->rows, (list->count + count) * sizeof *rows);
-    if (!rows)
+    if (!GROW_ARRAY(&list->rows, list->count, count, realloc))
         return E_NO_MEMORY;
-    memcpy(rows + list->count, page, count * sizeof *rows);
-    list->rows = rows;
+    memcpy(list->rows + list->count, page, count * sizeof *list->rows);
     list->count += count;
     return E_OK;
 }
@@ -107,7 +106,7 @@ static err_t add_word(struct control *c, const char *word, struct control_nodes 
             return control_fail(c, err, "cannot list the nodes: %s", control_error_text(c->cluster, err, text));
     }
     for (const struct cluster_node *n = list->rows; n < list->rows + list->count; n++) {
-        if (n->node >= first && n->node <= last && n->state != CONTROL_NODE_REMOVED) {
+        if (n->node >= first && n->node <= last && n->state != CLUSTER_NODE_REMOVED) {
             node_set_add(set, n->node);
             found++;
         }

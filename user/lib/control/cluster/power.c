@@ -55,7 +55,7 @@ static void survey_read(const struct control *c, struct survey *s)
 static const struct cluster_node *row_if_up(const struct survey *s, uint32_t node)
 {
     const struct cluster_node *n = control_nodes_find(&s->nodes, node ? node : s->status.node);
-    return n && n->state == CONTROL_NODE_UP ? n : NULL;
+    return n && n->state == CLUSTER_NODE_UP ? n : NULL;
 }
 
 /* A node counts as up while it stops its work, and for a moment after its end. Release 0.2 has no server to ask. */
@@ -87,7 +87,7 @@ static bool may_be_rebooting(const struct control *c, const struct cluster_node 
         strtoul(value, &at, 10) != NODE_RECORD_FORMAT)
         return false;
     const bool is_same_boot = strtoull(at, &at, 16) == n->boot_id[0];
-    return strtoul(at, NULL, 10) == CLUSTER_POWER_REBOOT && (is_same_boot || n->state == CONTROL_NODE_UP);
+    return strtoul(at, NULL, 10) == CLUSTER_POWER_REBOOT && (is_same_boot || n->state == CLUSTER_NODE_UP);
 }
 
 /* ---- the check ---- */
@@ -231,7 +231,7 @@ static bool may_have_quorum(const struct survey *s)
     uint32_t voters = 0, up = 0;
     for (const struct cluster_node *n = s->nodes.rows; n < s->nodes.rows + s->nodes.count; n++) {
         voters += n->voter;
-        if (n->voter && n->state == CONTROL_NODE_UP && !n->log_failing)
+        if (n->voter && n->state == CLUSTER_NODE_UP && !n->log_failing)
             up++;
     }
     return up > voters / 2;
@@ -274,7 +274,7 @@ static err_t evacuate_all(struct control *c, const struct survey *s)
     if (!nodes)
         return control_fail(c, E_NO_MEMORY, "out of memory");
     for (const struct cluster_node *n = s->nodes.rows; n < s->nodes.rows + s->nodes.count; n++)
-        if (n->state == CONTROL_NODE_UP)
+        if (n->state == CLUSTER_NODE_UP)
             nodes[count++] = n->node;
     const err_t err = evacuation_run(c, nodes, count ? count : 1);
     free(nodes);

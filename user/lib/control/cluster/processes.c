@@ -86,7 +86,7 @@ const char *control_node_error_text(struct control *c, uint32_t node, err_t err,
         return control_error_text(c->cluster, err, text);
     if (control_node_read(c->cluster, DEADLINE_NEVER, node, &member))
         return "no such node; `nodes` lists them";
-    return member.state == CONTROL_NODE_UP ? control_error_text(c->cluster, err, text)
+    return member.state == CLUSTER_NODE_UP ? control_error_text(c->cluster, err, text)
                                            : "the node is down or cut off; see `nodes`";
 }
 
@@ -156,9 +156,9 @@ static err_t list_members(struct control *c, const struct control_nodes *members
     if (!all)
         return control_fail(c, E_NO_MEMORY, "no memory for the list of the nodes");
     for (const struct cluster_node *m = members->rows; m < members->rows + members->count; m++)
-        if (m->state != CONTROL_NODE_REMOVED)
+        if (m->state != CLUSTER_NODE_REMOVED)
             all[count++] = (struct listing){
-                .member = m, .is_asked = m->state == CONTROL_NODE_UP || m->node == self, .servers = query->servers};
+                .member = m, .is_asked = m->state == CLUSTER_NODE_UP || m->node == self, .servers = query->servers};
     const err_t err = control_ask_each(c, count, ask_for_processes, all);
     for (const struct listing *listing = all; listing < all + count; listing++) {
         for (size_t i = 0; !err && i < listing->rows.count; i++)
@@ -179,7 +179,7 @@ err_t control_processes_each(struct control *c, const struct control_process_que
     if (c->cluster && control_nodes_read(c->cluster, DEADLINE_NEVER, &members) == E_NO_MEMORY)
         return control_fail(c, E_NO_MEMORY, "no memory for the list of the nodes");
     for (uint32_t i = 0; i < members.count; i++)
-        is_member |= members.rows[i].node == self && members.rows[i].state != CONTROL_NODE_REMOVED;
+        is_member |= members.rows[i].node == self && members.rows[i].state != CLUSTER_NODE_REMOVED;
     err_t err = E_OK;
     if (members.count)
         err = list_members(c, &members, self, query);

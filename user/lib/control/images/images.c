@@ -1,6 +1,7 @@
 /* Finding, listing and removing images. */
 #include "../private.h"
 
+#include <base/vector.h>
 #include <control/images.h>
 #include <errno.h>
 #include <images/start.h>
@@ -77,11 +78,9 @@ static int collect(const char *name, const char *hash, void *context)
     if (stat(path, &content) != 0)
         return errno == ENOENT ? 0 : errno;
     image_path(listing->store, name ? name : hash, path);
-    struct control_image *more = realloc(listing->images, (listing->count + 1) * sizeof *more);
-    if (!more)
+    if (!GROW_ARRAY(&listing->images, listing->count, 1, realloc))
         return ENOMEM;
-    listing->images = more;
-    struct control_image *image = &more[listing->count++];
+    struct control_image *image = &listing->images[listing->count++];
     *image = (struct control_image){.is_own = user_is_account(listing->store),
                                     .bytes = (uint64_t)content.st_size,
                                     .added_s = lstat(path, &link) == 0 ? link.st_mtime : content.st_mtime};

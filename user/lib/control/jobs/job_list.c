@@ -3,6 +3,7 @@
 #include "../private.h"
 
 #include <abi/roles.h>
+#include <base/vector.h>
 #include <fnmatch.h>
 #include <jobs/history.h>
 #include <os/account.h>
@@ -29,14 +30,10 @@ struct listing {
 
 static void add(struct listing *l, struct summaries *list, const struct job_summary *job)
 {
-    const size_t step = 256;
-    struct job_summary *rows =
-        list->count % step ? list->rows : realloc(list->rows, (list->count + step) * sizeof *rows);
-    l->out_of_memory |= !rows;
-    if (!rows)
-        return;
-    rows[list->count++] = *job;
-    list->rows = rows;
+    if (GROW_ARRAY(&list->rows, list->count, 1, realloc))
+        list->rows[list->count++] = *job;
+    else
+        l->out_of_memory = true;
 }
 
 static bool has_user(const struct control_job_filter *f, uint32_t user)

@@ -3,6 +3,7 @@
 #include "../private.h"
 
 #include <base/try.h>
+#include <base/vector.h>
 #include <jobs/history.h>
 #include <sched/sched.h>
 
@@ -132,16 +133,12 @@ static bool has_failed(const struct task_row *task)
 
 static void add_task(const struct task_row *task, void *context)
 {
-    const uint32_t step = 256;
     struct reading *r = context;
     struct control_ranks *ranks = r->ranks;
-    struct task_row *tasks =
-        ranks->count % step ? ranks->tasks : realloc(ranks->tasks, (ranks->count + step) * sizeof *tasks);
-    r->out_of_memory |= !tasks;
-    if (!tasks)
-        return;
-    tasks[ranks->count++] = *task;
-    ranks->tasks = tasks;
+    if (GROW_ARRAY(&ranks->tasks, ranks->count, 1, realloc))
+        ranks->tasks[ranks->count++] = *task;
+    else
+        r->out_of_memory = true;
 }
 
 static int compare_ranks(const void *a, const void *b)

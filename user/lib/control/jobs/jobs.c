@@ -3,6 +3,7 @@
 
 #include <abi/roles.h>
 #include <base/try.h>
+#include <base/vector.h>
 #include <control/cluster.h>
 #include <control/queue.h>
 #include <errno.h>
@@ -167,6 +168,15 @@ err_t control_job_refresh(struct control *c, struct job_row *job, uint32_t wait_
     if (!err)
         *job = summary.row;
     return err;
+}
+
+/* A scheduler up to release 0.7 says it only in the job's reason. */
+bool control_job_awaits_storage(struct control *c, const struct job_row *job)
+{
+    bool awaits = false;
+    if (SCHEDULER_CALL(c, awaits_storage, job->id, &awaits) == E_BAD_SYSCALL)
+        return strstr(job->reason, "/data") != NULL;
+    return awaits;
 }
 
 err_t control_job_wait(struct control *c, struct job_row *job, uint64_t deadline)
@@ -389,15 +399,13 @@ static err_t explain(struct control *c, uint64_t job, const struct sched_spec *s
 {
     *fit = (struct control_fit){0};
     for (uint32_t bytes = 0; !fit->rows || bytes == FITS_PER_PAGE * sizeof *fit->rows;) {
-        struct job_fit_row *rows = realloc(fit->rows, (fit->count + FITS_PER_PAGE) * sizeof *rows);
-        if (!rows)
+        if (!GROW_ARRAY(&fit->rows, fit->count, FITS_PER_PAGE, realloc))
             return control_fail(c, E_NO_MEMORY, "out of memory");
-        fit->rows = rows;
         const err_t err = CALL_ON_SCHEDULER(c, ask_fit, c, job, spec, fit, &bytes);
         if (err)
             return err;
-        for (uint32_t i = 0; i < bytes / sizeof *rows; i++)
-            fit->startable += rows[fit->count++].tasks;
+        for (uint32_t i = 0; i < bytes / sizeof *fit->rows; i++)
+            fit->startable += fit->rows[fit->count++].tasks;
     }
     return E_OK;
 }
@@ -433,17 +441,22 @@ err_t control_job_nodes(struct control *c, enum job_intent intent, struct contro
     c->intent = intent;
     nodes->count = 0;
     for (uint32_t bytes = 0, count = NODES_PER_PAGE; count == NODES_PER_PAGE; nodes->count += count) {
-        struct job_node_row *rows = realloc(nodes->rows, (nodes->count + NODES_PER_PAGE) * sizeof *rows);
-        if (!rows)
+        if (!GROW_ARRAY(&nodes->rows, nodes->count, NODES_PER_PAGE, realloc))
             return control_fail(c, E_NO_MEMORY, "out of memory");
-        nodes->rows = rows;
-        const uint32_t after = nodes->count ? rows[nodes->count - 1].node : 0;
-        const err_t err = CALL_ON_SCHEDULER(c, ask_nodes, after, rows + nodes->count, &bytes);
+        const uint32_t after = nodes->count ? nodes->rows[nodes->count - 1].node : 0;
+        const err_t err = CALL_ON_SCHEDULER(c, ask_nodes, after, nodes->rows + nodes->count, &bytes);
         if (err)
             return err;
-        count = bytes / sizeof *rows;
+        count = bytes / sizeof *nodes->rows;
     }
     return E_OK;
+}
+
+bool control_job_node_is_known(struct control *c, uint32_t node)
+{
+    struct job_node_row page[NODES_PER_PAGE];
+    uint32_t bytes = 0;
+    return CALL_ON_SCHEDULER(c, ask_nodes, node - 1, page, &bytes) == E_OK && bytes > 0 && page[0].node == node;
 }
 
 static int compare_with_node(const void *number, const void *row)

@@ -1,4 +1,5 @@
 /* Partitions, and the limits and use of owners. */
+#include <base/vector.h>
 #include <control/queue.h>
 
 #include "../private.h"
@@ -74,12 +75,11 @@ static err_t read_as(struct control *c, const char *key, const struct control_se
     struct sched_draft draft;
     sched_draft_init(&draft);
     const bool is_valid = sched_draft_option(&draft, key, setting->value);
-    const char *expected = strstr(draft.error, "': expected ");
     *out = draft.spec;
     if (is_valid)
         return E_OK;
-    return control_fail(c, E_INVALID, "invalid %s '%.70s'%s", setting->key, setting->value,
-                        expected ? expected + 1 : "");
+    return control_fail(c, E_INVALID, "invalid %s '%.70s': expected %s", setting->key, setting->value,
+                        sched_option_expects(key));
 }
 
 /* ---- partitions ---- */
@@ -132,11 +132,9 @@ err_t control_partitions(struct control *c, struct control_partition **partition
         err = read_with_members(c, *count, &partition);
         if (err)
             break;
-        struct control_partition *partitions = realloc(*partitions_out, (*count + 1) * sizeof partition);
-        if (!partitions)
+        if (!GROW_ARRAY(partitions_out, *count, 1, realloc))
             return control_fail(c, E_NO_MEMORY, "out of memory");
-        partitions[*count] = partition;
-        *partitions_out = partitions;
+        (*partitions_out)[*count] = partition;
     }
     return policy_list_result(err);
 }
@@ -398,13 +396,12 @@ static struct control_owner *owner_in(struct owner_list *list, uint32_t user)
     for (uint32_t i = 0; i < list->count; i++)
         if (list->owners[i].row.owner == user)
             return &list->owners[i];
-    struct control_owner *owners = realloc(list->owners, (list->count + 1) * sizeof *owners);
-    list->is_out_of_memory |= !owners;
-    if (!owners)
+    if (!GROW_ARRAY(&list->owners, list->count, 1, realloc)) {
+        list->is_out_of_memory = true;
         return NULL;
-    list->owners = owners;
-    owners[list->count] = (struct control_owner){.row.owner = user};
-    return &owners[list->count++];
+    }
+    list->owners[list->count] = (struct control_owner){.row.owner = user};
+    return &list->owners[list->count++];
 }
 
 static void add_finished(const struct job_summary *job, void *list)

@@ -1,5 +1,6 @@
 /* Maintenance windows. */
 #include <base/try.h>
+#include <base/vector.h>
 #include <control/plans.h>
 
 #include "../private.h"
@@ -31,14 +32,12 @@ err_t control_windows(struct control *c, struct job_window_row **rows_out, uint3
         err = read_window(c, *count, &row);
         if (err)
             break;
-        struct job_window_row *rows = realloc(*rows_out, (*count + 1) * sizeof row);
-        if (!rows)
+        if (!GROW_ARRAY(rows_out, *count, 1, realloc))
             return control_fail(c, E_NO_MEMORY, "out of memory");
         uint32_t at = *count;
-        for (; at && rows[at - 1].start_s > row.start_s; at--)
-            rows[at] = rows[at - 1];
-        rows[at] = row;
-        *rows_out = rows;
+        for (; at && (*rows_out)[at - 1].start_s > row.start_s; at--)
+            (*rows_out)[at] = (*rows_out)[at - 1];
+        (*rows_out)[at] = row;
     }
     return policy_list_result(err);
 }

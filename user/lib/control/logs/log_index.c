@@ -2,6 +2,7 @@
 #include "log_reader.h"
 
 #include <base/try.h>
+#include <base/vector.h>
 #include <errno.h>
 #include <jobs/store.h>
 #include <sys/stat.h>
@@ -13,16 +14,10 @@ void index_add(struct reader *r, const struct extent *extent)
 {
     if (r->query->rank != CONTROL_ALL_RANKS && r->query->rank != extent->rank)
         return;
-    if (r->count == r->capacity) {
-        size_t capacity = r->capacity + r->capacity / 2 + 64;
-        struct extent *extents = realloc(r->extents, capacity * sizeof *extents);
-        r->out_of_memory |= !extents;
-        if (!extents)
-            return;
-        r->extents = extents;
-        r->capacity = capacity;
-    }
-    r->extents[r->count++] = *extent;
+    if (GROW_ARRAY(&r->extents, r->count, 1, realloc))
+        r->extents[r->count++] = *extent;
+    else
+        r->out_of_memory = true;
 }
 
 void index_close_files(struct reader *r)

@@ -50,7 +50,7 @@ struct reader {
     struct segment *segments;
     uint32_t open_files;
     struct extent *extents;
-    size_t count, capacity;
+    size_t count;
     size_t sorted;          /* the extents of this round; those after them were found during it */
     struct cursor *cursors; /* by allocation, if it follows */
     size_t cursor_count;

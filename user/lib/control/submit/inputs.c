@@ -6,6 +6,7 @@
 #include <abi/roles.h>
 #include <base/crc32c.h>
 #include <base/saved_text.h>
+#include <base/vector.h>
 #include <cli/exec.h>
 #include <errno.h>
 #include <jobs/store.h>
@@ -109,14 +110,8 @@ const struct input *inputs_find_copy(const struct control_submission *s, const c
 /* The caller sets its path. Pointers to other inputs become invalid. NULL after an error. */
 static struct input *new_input(struct control_submission *s, const char *name)
 {
-    if (s->input_count == s->input_capacity) {
-        const uint32_t capacity = 2 * s->input_capacity + 4;
-        struct input *inputs = realloc(s->inputs, capacity * sizeof *inputs);
-        if (!inputs)
-            return sched_draft_fail(&s->draft, "out of memory"), NULL;
-        s->inputs = inputs;
-        s->input_capacity = capacity;
-    }
+    if (!GROW_ARRAY(&s->inputs, s->input_count, 1, realloc))
+        return sched_draft_fail(&s->draft, "out of memory"), NULL;
     struct input *input = &s->inputs[s->input_count];
     *input = (struct input){.name = strdup(name), .next = s->buckets[bucket_of(name)]};
     if (!input->name)

@@ -45,7 +45,8 @@ void warn_unless_utf8(struct control *c, const char *name, const char *text, siz
     char first = 0; /* of the line, after blanks */
     for (size_t at = saved_utf8_mark(text, bytes), length; at < bytes; at += length ? length : 1) {
         bool ends_line = text[at] == '\n' || (text[at] == '\r' && (at + 1 == bytes || text[at + 1] != '\n'));
-        line += ends_line;
+        if (ends_line)
+            line++;
         if (ends_line || (!first && text[at] != ' ' && text[at] != '\t'))
             first = (char)(ends_line ? 0 : text[at]);
         length = lines_character(text + at, bytes - at);

@@ -2,6 +2,7 @@
 #define _GNU_SOURCE
 #include <abi/devices.h>
 #include <abi/roles.h>
+#include <base/time_units.h>
 #include <fcntl.h>
 #include <idl/file.h>
 #include <idl/file_codec.h>
@@ -25,17 +26,15 @@
 #include "files/paths/request_ids.h"
 #include "files/paths/volumes.h"
 
-#define NS_PER_S 1000000000
-
 /* ---- stat ---- */
 
 /* Times before 1970 are stored in two's complement. */
 static struct timespec timespec_of(uint64_t stored)
 {
     if ((int64_t)stored >= 0)
-        return (struct timespec){(time_t)(stored / NS_PER_S), (long)(stored % NS_PER_S)};
-    int64_t seconds = (int64_t)stored / NS_PER_S, rest = (int64_t)stored % NS_PER_S;
-    return rest < 0 ? (struct timespec){seconds - 1, rest + NS_PER_S} : (struct timespec){seconds, rest};
+        return (struct timespec){(time_t)(stored / SIGNED_NS_PER_S), (long)(stored % SIGNED_NS_PER_S)};
+    int64_t seconds = (int64_t)stored / SIGNED_NS_PER_S, rest = (int64_t)stored % SIGNED_NS_PER_S;
+    return rest < 0 ? (struct timespec){seconds - 1, rest + SIGNED_NS_PER_S} : (struct timespec){seconds, rest};
 }
 
 static int fill_status(struct stat *status, const struct file_attributes *a)
@@ -307,9 +306,9 @@ static bool store_time(const struct timespec *time, uint64_t *ns)
 {
     if (time->tv_nsec == UTIME_NOW || time->tv_nsec == UTIME_OMIT)
         return true;
-    const int64_t most = INT64_MAX / NS_PER_S - 1;
-    *ns = (uint64_t)MAX(MIN(time->tv_sec, most), -most) * NS_PER_S + (uint64_t)time->tv_nsec;
-    return time->tv_nsec >= 0 && time->tv_nsec < NS_PER_S;
+    const int64_t most = INT64_MAX / SIGNED_NS_PER_S - 1;
+    *ns = (uint64_t)MAX(MIN(time->tv_sec, most), -most) * SIGNED_NS_PER_S + (uint64_t)time->tv_nsec;
+    return time->tv_nsec >= 0 && time->tv_nsec < SIGNED_NS_PER_S;
 }
 
 static bool new_times(const struct timespec *times, struct file_change_in *change)
@@ -344,7 +343,7 @@ static const struct timespec *from_microseconds(const struct timeval *times, str
 {
     for (int i = 0; times && i < 2; i++)
         converted[i] = (struct timespec){
-            times[i].tv_sec, (unsigned long)times[i].tv_usec < 1000000 ? times[i].tv_usec * 1000 : NS_PER_S};
+            times[i].tv_sec, (unsigned long)times[i].tv_usec < 1000000 ? times[i].tv_usec * 1000 : SIGNED_NS_PER_S};
     return times ? converted : NULL;
 }
 

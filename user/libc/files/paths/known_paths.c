@@ -159,10 +159,17 @@ err_t libc_known_open(const struct start *s, struct known_file **file_out)
 
 /* ---- known files. Each looks at the changes after its last copy, which shows that it has them all. ---- */
 
+/* Renews the grant if a recall has ended it. The changes that come with a new grant are then up to date. */
+static bool holds_grant(void)
+{
+    char nothing;
+    return copy_from_image(0, &nothing, 0); /* only a copy tells whether the grant still stands */
+}
+
 err_t known_file_attributes(const struct known_file *file, struct file_attributes *attributes_out)
 {
     signals_hold();
-    const bool applies = copy_from_image(0, attributes_out, 0) && known_path_applies(&file->entry, &changes);
+    const bool applies = holds_grant() && known_path_applies(&file->entry, &changes);
     if (applies)
         take_attributes(&file->entry, attributes_out);
     signals_release();
@@ -202,6 +209,6 @@ err_t known_file_open(struct open_file *file)
 
 void known_file_abandon(struct known_file *file)
 {
-    file->entry.mark_count = KNOWN_MARKS_MAX + 1; /* it never applies */
-    file->path[0] = 0;                            /* which the server rejects */
+    file->entry.mark_count = KNOWN_ABANDONED;
+    file->path[0] = 0; /* the server refuses to open an empty path */
 }

@@ -52,7 +52,7 @@ static inline uint32_t *pipe_ring_counter(struct pipe_ring *ring, bool writes)
 
 static inline struct pipe_ring_waiters *pipe_ring_waiters(struct pipe_ring *ring, bool writes)
 {
-    return (struct pipe_ring_waiters *)((uint8_t *)ring + PIPE_RING_WAITERS_AT) + writes;
+    return (struct pipe_ring_waiters *)((uint8_t *)ring + PIPE_RING_WAITERS_AT) + (writes ? 1 : 0);
 }
 
 /* How many of `count` bytes from that counter on lie before the ring wraps. */

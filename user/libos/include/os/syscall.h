@@ -198,13 +198,13 @@ static inline uint64_t os_clock(enum clock_id clock)
     return os_syscall(SYS_clock, clock, 0, 0, 0, 0, 0).value;
 }
 
-/* Waits while *word == expected. */
 /* Added to a time of the real-time clock, it gives a deadline that follows changes of the date. Only os_futex_wait and
  * the waits of os/sync.h take such a one. */
 #define DEADLINE_DATE 0xc000000000000000ull
 
 err_t os_futex_wait_date(const uint32_t *word, uint32_t expected, uint64_t date_ns);
 
+/* Waits while *word == expected. */
 static inline err_t os_futex_wait(const uint32_t *word, uint32_t expected, uint64_t deadline)
 {
     if (deadline >= DEADLINE_DATE && deadline != DEADLINE_NEVER)

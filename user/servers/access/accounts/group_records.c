@@ -187,7 +187,7 @@ static err_t confirm(struct control *c, uint32_t row, void *context)
     const struct confirmation *all = context;
     const struct cluster_node *n = &all->nodes.rows[row];
     all->is_missing[row] =
-        n->state != CONTROL_NODE_REMOVED && (n->state != CONTROL_NODE_UP || await_applied(c, n->node, all->index));
+        n->state != CLUSTER_NODE_REMOVED && (n->state != CLUSTER_NODE_UP || await_applied(c, n->node, all->index));
     return E_OK;
 }
 

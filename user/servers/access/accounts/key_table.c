@@ -2,20 +2,14 @@
 #include "key_table.h"
 #include "credentials/enrolment.h"
 
+#include <base/vector.h>
 #include <idl/cluster.h>
 #include <stdlib.h>
 
-#define ROWS_AT_FIRST 64u
-
-static err_t append(struct key_table *table, size_t *capacity, const char *name, const char *value, uint64_t revision)
+static err_t append(struct key_table *table, const char *name, const char *value, uint64_t revision)
 {
-    if (table->count == *capacity) {
-        *capacity = *capacity ? 2 * *capacity : ROWS_AT_FIRST;
-        struct key_row *more = realloc(table->rows, *capacity * sizeof *more);
-        if (!more)
-            return E_NO_MEMORY;
-        table->rows = more;
-    }
+    if (!GROW_ARRAY(&table->rows, table->count, 1, realloc))
+        return E_NO_MEMORY;
     struct key_row *row = &table->rows[table->count++];
     *row = (struct key_row){strdup(name), strdup(value), revision};
     return row->name && row->value ? E_OK : E_NO_MEMORY;
@@ -26,7 +20,6 @@ err_t key_table_read(struct control *c, const char *prefix, struct key_table *ta
     char value[SECRET_BYTES];
     struct shoal_keys keys;
     struct shoal_key key;
-    size_t capacity = 0;
     *table_out = (struct key_table){0};
     err_t err = shoal_keys_begin(&keys, c->cluster, prefix);
     while (!err) {
@@ -39,7 +32,7 @@ err_t key_table_read(struct control *c, const char *prefix, struct key_table *ta
                                 &bytes);
         value[err ? 0 : bytes] = 0;
         if (!err)
-            err = append(table_out, &capacity, key.name + strlen(prefix), value, revision);
+            err = append(table_out, key.name + strlen(prefix), value, revision);
         else if (err == E_NOT_FOUND) /* it was deleted meanwhile */
             err = E_OK;
     }

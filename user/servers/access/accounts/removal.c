@@ -103,10 +103,10 @@ static err_t sweep_node(struct control *c, uint32_t row, void *context)
 {
     const struct sweep *s = context;
     const struct cluster_node *n = &s->nodes.rows[row];
-    if (n->state == CONTROL_NODE_REMOVED)
+    if (n->state == CLUSTER_NODE_REMOVED)
         s->outcomes[row] = E_NOT_FOUND;
     else
-        s->outcomes[row] = n->state == CONTROL_NODE_UP ? kill_on_node(c, s->removal, n->node) : E_NOT_DELIVERED;
+        s->outcomes[row] = n->state == CLUSTER_NODE_UP ? kill_on_node(c, s->removal, n->node) : E_NOT_DELIVERED;
     return E_OK;
 }
 

@@ -9,6 +9,7 @@
 #include "installed.h"
 
 #include <arpa/inet.h>
+#include <base/time_units.h>
 #include <idl/cluster.h>
 #include <idl/net.h>
 #include <openssl/core_names.h>
@@ -24,12 +25,12 @@
 
 #define AUTHORITY_NAME "O=Shoal,CN=Shoal cluster authority"
 #define BEGINNING      "-----BEGIN CERTIFICATE"
-#define DAY_S          86400LL
-#define PERIOD_S       (90 * DAY_S)
-#define MARGIN_S       (365 * DAY_S) /* before and after the period, for wrong clocks. Apple allows 825 days in all */
-#define YEAR_2020      1577836800LL
-#define YEAR_2025      1735689600LL
-#define YEAR_2100      4102444800LL
+#define PERIOD_S       (90 * (long long)S_PER_DAY)
+#define MARGIN_S                                                                                                       \
+    (365 * (long long)S_PER_DAY) /* before and after the period, for wrong clocks. Apple allows 825 days in all */
+#define YEAR_2020 1577836800LL
+#define YEAR_2025 1735689600LL
+#define YEAR_2100 4102444800LL
 enum { SERIAL_BYTES = 15, NAMES_MAX = 5 + TLS_NAMES_MAX };
 
 struct name {

@@ -3,6 +3,7 @@
 #include "expiry.h"
 #include "installed.h"
 
+#include <base/time_units.h>
 #include <control/events.h>
 #include <os/log.h>
 #include <os/syscall.h>
@@ -12,7 +13,6 @@
 
 #define KIND       "certificate"
 #define EVENT_DAYS 14u /* as the alert has. ACME clients renew earlier */
-#define DAY_S      86400LL
 
 struct search {
     const char *text;
@@ -26,7 +26,7 @@ bool expiry_describe(const struct certificate *certificate, bool of_issuers, uns
     const time_t now = time(NULL);
     char date[32];
     struct tm parts;
-    if (end > now + days * DAY_S)
+    if (end > now + days * (long long)S_PER_DAY)
         return false;
     strftime(date, sizeof date, "%Y-%m-%d %H:%M UTC", gmtime_r(&end, &parts));
     snprintf(text, EXPIRY_TEXT_BYTES, "%s %s on %s",

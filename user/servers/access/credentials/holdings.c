@@ -8,6 +8,7 @@
 
 #include <base/assert.h>
 #include <base/levels.h>
+#include <base/time_units.h>
 #include <base/try.h>
 #include <control/cluster.h>
 #include <control/events.h>
@@ -20,7 +21,6 @@
 
 #define GUARD_PREFIX ACCESS_PREFIX "guards/"
 #define ATTEMPTS     8u
-#define DAY_S        86400u
 
 struct change {
     const struct identity *who;
@@ -129,7 +129,7 @@ static err_t depend_on(struct control *c, const char *key, struct shoal_txn *txn
 static uint64_t count_today(char value[SECRET_BYTES])
 {
     char *rest;
-    const uint64_t today = (uint64_t)time(NULL) / DAY_S, day = strtoull(value, &rest, 10);
+    const uint64_t today = (uint64_t)time(NULL) / S_PER_DAY, day = strtoull(value, &rest, 10);
     const uint64_t number = day == today ? strtoull(rest, NULL, 10) + 1 : 1;
     snprintf(value, SECRET_BYTES, "%lu %lu", today, number);
     return number;

@@ -1,6 +1,7 @@
 /* Reads text files as editors save them: with any line ends, with a byte order mark, or in UTF-16. */
 #include "import.h"
 
+#include <base/vector.h>
 #include <err.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -22,9 +23,7 @@ void *must(void *allocated)
 
 void *grown(void *array, size_t count, size_t element_bytes)
 {
-    const bool is_full = (count & (count - 1)) == 0;
-    const size_t capacity = count ? 2 * count : 1;
-    return is_full ? must(realloc(array, capacity * element_bytes)) : array;
+    return must(vector_block_with_room(array, element_bytes, count, 1, realloc));
 }
 
 /* Whoever writes these files can log in as anybody. */
@@ -68,7 +67,7 @@ static size_t narrow_utf16(char *text, size_t bytes)
         return bytes;
     size_t used = 0;
     for (size_t at = 2; at + 1 < bytes; at += 2) {
-        const uint8_t low = (uint8_t)text[at + !is_little], high = (uint8_t)text[at + is_little];
+        const uint8_t low = (uint8_t)text[is_little ? at : at + 1], high = (uint8_t)text[is_little ? at + 1 : at];
         text[used++] = (char)(high || low > 0x7f ? '?' : low);
     }
     return used;

@@ -2,6 +2,7 @@
 #include "sftp_server.h"
 
 #include <base/try.h>
+#include <base/vector.h>
 #include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
@@ -50,11 +51,9 @@ static struct sftp_entry *unused_entry(struct sftp_server *server)
     for (uint32_t i = 0; i < server->entry_count; i++)
         if (!server->entries[i].path)
             return &server->entries[i];
-    struct sftp_entry *more = realloc(server->entries, (server->entry_count + 1) * sizeof *more);
-    if (!more)
+    if (!GROW_ARRAY(&server->entries, server->entry_count, 1, realloc))
         return NULL;
-    server->entries = more;
-    return &more[server->entry_count++];
+    return &server->entries[server->entry_count++];
 }
 
 int open_entry(struct sftp_server *server, sftp_client_message request)

@@ -5,12 +5,11 @@ import {nodeColour} from "./plots.js";
 const PAGE_ROWS = 20;
 const nameOf = (node) => node.name || `node ${node.node}`;
 const roleOf = (node) => node.leader ? "leader" : node.voter ? "voter" : "learner";
-const isDrained = (node) => /drain/.test(node.note);
 
 function condition(node) {
   if (node.state !== "up") return node.state;
   if (node.log_failing) return "failed";
-  return isDrained(node) ? "drained" : "up";
+  return node.drained ? "drained" : "up";
 }
 
 const hasFault = (node) => !["up", "drained", "removed"].includes(condition(node));
@@ -19,7 +18,7 @@ const hasNote = (node) => node.state !== "removed" && Boolean(node.note);
 function rowsOf(nodes, isAdmin, hasSwatches) {
   const whenUp = (read) => (node) => node.state === "up" ? read(node) : "–";
   const swatch = (node) => hasSwatches ? element("span", {className: "swatch", style: `background: ${nodeColour(node.node)}`}) : "";
-  const action = (node) => isDrained(node) ? button("Resume", "resume", node.node) : button("Drain", "drain", node.node);
+  const action = (node) => node.drained ? button("Resume", "resume", node.node) : button("Drain", "drain", node.node);
   return table(nodes, hasSwatches ? "This node has not joined a cluster." : "No node matches.", {
     "Node": (node) => [swatch(node), nameOf(node)],
     "Address": (node) => node.address,

@@ -135,6 +135,7 @@ components:
         voter: {type: boolean}
         durable: {type: boolean}
         log_failing: {type: boolean}
+        drained: {type: boolean}
         cpus: {type: integer}
         busy_percent: {type: integer}
         free_bytes: {type: integer}

@@ -396,7 +396,7 @@ static err_t write_transaction(struct fs *fs, struct slice writes, struct condit
     register_swap_many(fs, swaps, early);
     const uint64_t started = host_now();
     if (!first_error(swaps, early))
-        swap_and_commit(fs, swaps + early, count - early + 1 + makes_spare);
+        swap_and_commit(fs, swaps + early, count - early + (makes_spare ? 2 : 1));
     keep_spare(fs, spare->result, started);
     err_t err = first_error(swaps, count);
     if (!err) /* after an intent's conflict, a reader may have deleted the record, whose swap then has no known outcome

@@ -47,6 +47,7 @@ static bool has_quorum(const struct inquiry *q)
 
 static void judge_absent(const struct inquiry *q, const struct member *member, struct departure *d)
 {
+    ASSERT(!member->abandoned && !is_up(q, member));
     const struct surveyed *row = survey_of_member(&q->survey, member);
     const struct members *current = &q->roster->current;
     bool mirrored =
@@ -60,6 +61,7 @@ static void judge_absent(const struct inquiry *q, const struct member *member, s
 /* The store stays in the roster, so all depends on the others in it. */
 static void judge_irreplaceable(const struct inquiry *q, const struct members *target, struct departure *d)
 {
+    ASSERT(members_on_node(target, q->node));
     uint32_t others = members_hosts(target) - 1;
     for (const struct member *other = target->at; other < target->at + target->count; other++) {
         bool drained = survey_of_member(&q->survey, other)->node.drained;

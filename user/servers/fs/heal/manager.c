@@ -171,7 +171,6 @@ static void propose(struct fs *fs, const struct array *survey, const bool *overd
 
 static void report_shortage(struct manager *m, const struct array *survey, const bool *overdue)
 {
-    char text[160];
     bool has_scratch = false;
     const uint64_t lacking = m->has_reported_shortage ? 0 : plan_repair_lacking(m->fs->roster, survey, overdue);
     if (!lacking)
@@ -179,9 +178,9 @@ static void report_shortage(struct manager *m, const struct array *survey, const
     EACH (const struct surveyed, row, *survey) {
         has_scratch |= row->lent_bytes > 0;
     }
-    base_format(text, sizeof text, "the repair of /data lacks about %llu MiB; delete files%s or add a disk",
-                (unsigned long long)(lacking >> 20) + 1, has_scratch ? ", stop tasks with scratch files" : "");
-    host_report(m->fs, "disk", text);
+    host_log_event(m->fs, LOG_EVENT_DATA_SPACE, LOG_SEVERITY_WARNING,
+                   "disk: the repair of /data lacks about %llu MiB; delete files%s or add a disk",
+                   (unsigned long long)(lacking >> 20) + 1, has_scratch ? ", stop tasks with scratch files" : "");
     m->has_reported_shortage = true;
 }
 
@@ -192,19 +191,18 @@ static void report_refusal(struct manager *m, const struct array *survey)
         refuses |= !(row->report.flags & REPORT_DRAINED) && mirroring_refuses(m->fs->roster, survey, row);
     }
     if (refuses && !m->has_reported_refusal)
-        host_report(m->fs, "disk", "a disk stays spare because it is too small for a copy of /data; see `fs mirror`");
+        host_log_event(m->fs, LOG_EVENT_DATA_SPACE, LOG_SEVERITY_WARNING,
+                       "disk: a disk stays spare because it is too small for a copy of /data; see `fs mirror`");
     m->has_reported_refusal = refuses;
 }
 
 static void report_bottleneck(struct manager *m, const struct array *survey)
 {
-    char text[160];
     const uint64_t bytes = mirroring_bottleneck(m->fs->roster, survey);
-    if (bytes && !m->has_reported_bottleneck) {
-        base_format(text, sizeof text, "the smallest disk limits /data to %llu MiB; see `fs drain` and `fs mirror`",
-                    (unsigned long long)(bytes >> 20));
-        host_report(m->fs, "disk", text);
-    }
+    if (bytes && !m->has_reported_bottleneck)
+        host_log_event(m->fs, LOG_EVENT_DATA_SPACE, LOG_SEVERITY_WARNING,
+                       "disk: the smallest disk limits /data to %llu MiB; see `fs drain` and `fs mirror`",
+                       (unsigned long long)(bytes >> 20));
     m->has_reported_bottleneck = bytes > 0;
 }
 

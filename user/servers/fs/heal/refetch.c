@@ -89,6 +89,7 @@ static struct paxos_ballot accepted_in(const struct buffer *reply)
 static err_t choose(struct sweep *s, const struct fanout *read, struct buffer *own, struct buffer **chosen)
 {
     uint32_t self = sweep_own_replica(s, read->header.object), current = read->placement.config.current;
+    ASSERT(s->fs->roster->epoch == s->epoch); /* rule 1 */
     uint32_t answered = fanout_with(read, E_OK), unknown = current & ~answered;
     bool certain = current && 2 * __builtin_popcount(unknown) <= __builtin_popcount(current);
     *chosen = NULL;
@@ -197,6 +198,7 @@ static err_t refetch_range(struct sweep *s, struct doubt range, uint32_t doubts_
         array_free(&b.ids);
         if (store->doubts_raised != doubts_raised || s->fs->roster->epoch != s->epoch)
             return E_AGAIN;
+        ASSERT(b.range.first == range.first && b.range.last <= range.last); /* no other doubt may be removed */
         if (!err || (gives_up && range.table == TABLE_CHUNKS))
             doubt_remove(store, b.range);
         if (b.member_is_down && !gives_up)

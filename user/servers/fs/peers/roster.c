@@ -152,7 +152,8 @@ uint32_t members_overlap(const struct members *members, const bool marked[FS_MEM
         groups[overlap] = members->domains >= HASHRING_REPLICAS ? members->at[i].domain : member_unit(&members->at[i]);
         for (uint32_t k = 0; k < overlap; k++)
             counts &= groups[k] != groups[overlap];
-        overlap += counts;
+        if (counts)
+            overlap++;
     }
     return overlap;
 }

@@ -183,7 +183,8 @@ static err_t begin_accept(struct proposal *p, struct paxos_ballot ballot, struct
     if (own && p->conditions.lease && !lease_is_confirmed(p->fs, p->conditions.lease))
         return E_AGAIN;
     ASSERT(!own || !misses_cut(p));
-    p->sent += own;
+    if (own)
+        p->sent++;
     p->fs->registers->round = larger(p->fs->registers->round, paxos_next(ballot).round);
     leases_give_up(p->fs, p->id);
     begin_phase(p, PHASE_ACCEPT, own && p->conditions.growth ? RPC_ACCEPT_GROWTH : RPC_ACCEPT, ballot, encoded);

@@ -28,9 +28,7 @@ struct schedule {
 
 static void report(struct fs *fs, const char *name, const char *what)
 {
-    char text[160];
-    base_format(text, sizeof text, "%s %s", name, what);
-    host_report(fs, "snapshot", text);
+    host_log_event(fs, LOG_EVENT_SNAPSHOT, LOG_SEVERITY_WARNING, "snapshot: %s %s", name, what);
 }
 
 static bool leads(struct fs *fs)

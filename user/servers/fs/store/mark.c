@@ -63,7 +63,8 @@ err_t mark_check(struct store *s)
         return E_OK;
     mark = larger(mark, s->durable_stamp); /* of this server's last mount */
     if (s->state.stamp < mark) {
-        host_log_error(s->fs, "the data partition has lost acknowledged writes; was it restored from an older image?");
+        host_log_event(s->fs, LOG_EVENT_STORE_SUSPECT, LOG_SEVERITY_ERROR,
+                       "the data partition has lost acknowledged writes; was it restored from an older image?");
         doubt_everything(s);
     }
     s->state.stamp = ((larger(s->state.stamp, mark) >> SERIES_BITS) + 1) << SERIES_BITS;

@@ -93,7 +93,8 @@ static void prepare_store(struct replica *r)
         err = store_mount(s);
     if (needs_erasing(s) && drive->replica.erasable_epoch == fs->roster->epoch) {
         ASSERT(!roster_has_store(fs->roster, s->id));
-        host_log_warning(fs, "erasing the data partition; other stores have all its data");
+        host_log_event(fs, LOG_EVENT_STORE_SUSPECT, LOG_SEVERITY_WARNING,
+                       "erasing the data partition; other stores have all its data");
         err = store_erase(s);
     }
     drive->replica.awaits_erasing = needs_erasing(s);
@@ -107,7 +108,8 @@ static void prepare_store(struct replica *r)
         sweep_request_in(drive, SWEEP_CATCH_UP);
     }
     if (err && err != E_AGAIN && err != r->mount_error)
-        host_log_error(fs, "cannot use the data partition: %s (%s)", explain(err), host_disk_name(fs, drive->index));
+        host_log_event(fs, LOG_EVENT_STORE_SUSPECT, LOG_SEVERITY_ERROR, "cannot use the data partition: %s (%s)",
+                       explain(err), host_disk_name(fs, drive->index));
     r->mount_error = err;
     r->mount_after = err ? host_now() + REMOUNT_DELAY : 0;
     if (!err && s->format->version == 1 && !r->upgrades) {

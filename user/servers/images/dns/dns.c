@@ -83,7 +83,8 @@ static bool end_work(struct port *port)
 {
     os_mutex_lock(&lock);
     const bool stays = port->waiting < WAITING_MAX;
-    port->waiting += stays;
+    if (stays)
+        port->waiting++;
     if (!stays)
         port->threads--;
     os_mutex_unlock(&lock);

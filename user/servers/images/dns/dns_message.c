@@ -1,7 +1,7 @@
 #include "dns_message.h"
 
 #include <abi/ids.h>
-#include <base/ascii.h>
+#include <base/ascii_compare.h>
 #include <stdlib.h>
 #include <string.h>
 

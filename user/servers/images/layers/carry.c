@@ -9,8 +9,10 @@
  * - The old layer's entries are only read, and its image is not needed. After a failure, the pass can be repeated. */
 #include "layer_events.h"
 
+#include <base/assert.h>
 #include <base/format.h>
 #include <base/try.h>
+#include <base/vector.h>
 #include <images/login_root.h>
 #include <stdlib.h>
 #include <string.h>
@@ -30,8 +32,8 @@ struct level {
 struct carry {
     const struct layer *from;
     struct layer *to;
-    struct level *levels;
-    uint32_t depth, capacity;
+    VECTOR(struct level) levels;
+    uint32_t depth;
 };
 
 static bool is_kept_folder(const struct layer *l, const struct entry *e)
@@ -96,15 +98,15 @@ static err_t provide_aside(const struct carry *c)
     struct entry *all;
     base_format(number, sizeof number, "%llu", (unsigned long long)c->from->number);
     TRY(provide_directory(c, c->to->root, &IMAGE_SET_ASIDE[1], c->from->root, &all));
-    return provide_directory(c, all, number, c->from->root, &c->levels->made[ASIDE]);
+    return provide_directory(c, all, number, c->from->root, &c->levels.at->made[ASIDE]);
 }
 
 static err_t provide_levels(const struct carry *c, enum destination where, uint32_t depth)
 {
     err_t err = E_OK;
-    if (!c->levels->made[where])
+    if (!c->levels.at->made[where])
         err = provide_aside(c);
-    for (struct level *at = c->levels + 1; !err && at <= c->levels + depth; at++)
+    for (struct level *at = c->levels.at + 1; !err && at <= c->levels.at + depth; at++)
         if (!at->made[where])
             err = provide_directory(c, at[-1].made[where], at->source->name, at->source, &at->made[where]);
     return err;
@@ -113,13 +115,14 @@ static err_t provide_levels(const struct carry *c, enum destination where, uint3
 static err_t carry_file(const struct carry *c, enum destination where, const struct entry *source)
 {
     struct file_attributes own, other;
+    ASSERT(c->depth > 0 && source->stored && c->from != c->to);
     struct entry *e;
     err_t err = entry_attributes(c->from, source, &own);
     if (!err)
         err = provide_levels(c, where, c->depth - 1);
     if (err)
         return err == E_NO_ENTRY ? E_OK : err; /* the stored file was moved, or deleted from outside */
-    struct entry *directory = c->levels[c->depth - 1].made[where];
+    struct entry *directory = c->levels.at[c->depth - 1].made[where];
     err = find_own(c->to, directory, source->name, &e);
     if (!err) {
         if (e->stored && !entry_attributes(c->to, e, &other) && own.inode == other.inode)
@@ -144,13 +147,11 @@ static err_t carry_file(const struct carry *c, enum destination where, const str
 
 static err_t enter_level(struct carry *c, const struct entry *e)
 {
-    if (c->depth == c->capacity) {
-        struct level *more = realloc(c->levels, (c->capacity = 2 * c->capacity + 16) * sizeof *more);
-        if (!more)
-            return E_NO_MEMORY;
-        c->levels = more;
-    }
-    struct level *at = &c->levels[c->depth];
+    ASSERT(c->depth <= c->levels.count); /* the levels of all its ancestors are there */
+    c->levels.count = c->depth;
+    if (!VECTOR_ADD(&c->levels, realloc))
+        return E_NO_MEMORY;
+    struct level *at = &c->levels.at[c->depth];
     *at = (struct level){e, .made[IN_PLACE] = c->depth ? NULL : c->to->root};
     at->is_kept = c->depth && (at[-1].is_kept || is_kept_folder(c->from, e));
     at->is_new = c->depth && (at[-1].is_new || entry_is_uncarried(c->from, e));
@@ -159,7 +160,7 @@ static err_t enter_level(struct carry *c, const struct entry *e)
 
 static err_t carry_entry(const struct carry *c, const struct entry *e, uint32_t *notices)
 {
-    const struct level *at = &c->levels[c->depth];
+    const struct level *at = &c->levels.at[c->depth];
     if (!at->is_new || !e->changed || e->mount_point || e->offered || entry_is_generated(c->from, e))
         return E_OK;
     if (!e->stored) {
@@ -192,7 +193,7 @@ err_t layer_carry(struct layer *from, struct layer *to, uint32_t *notices)
         if (err)
             failure = err;
     }
-    free(c.levels);
+    free(c.levels.at);
     if (!failure)
         from->carried = from->sequence;
     return failure;

@@ -5,7 +5,7 @@
 
 #include "host.h"
 
-#define TRUST_NS      (100 * MILLISECOND) /* as for names */
+#define TRUST_NS      (100 * NS_PER_MS) /* as for names */
 #define XATTR_VERSION 2u
 #define NO_ID         UINT32_MAX
 #define MASK_TAG      NFSACL_TYPE_CLASS_OBJ
@@ -59,13 +59,13 @@ static bool exists(const struct acl lists[LIST_KINDS], enum list_kind kind)
 /* ---- calls ---- */
 
 /* A server without the program is asked again on the next connection, since it may have been starting. */
-static err_t call_server(struct node *node, const struct identity *who, const struct procedure *procedure,
+static err_t call_server(struct inode *inode, const struct identity *who, const struct procedure *procedure,
                          void *arguments, struct call **call, void *result)
 {
     static uint64_t lacking_connection = UINT64_MAX;
-    if (lacking_connection == the_mount.link.connections || node->attributes.type == NF3LNK)
+    if (lacking_connection == the_mount.link.connections || inode->attributes.type == NF3LNK)
         return E_NOT_SUPPORTED;
-    const err_t err = node_call(node, who, procedure, arguments, call, result);
+    const err_t err = inode_call(inode, who, procedure, arguments, call, result);
     if (err != E_AGAIN)
         return err;
     lacking_connection = the_mount.link.connections;
@@ -73,44 +73,44 @@ static err_t call_server(struct node *node, const struct identity *who, const st
 }
 
 /* The lists last as long as the call. */
-static err_t fetch(struct node *node, const struct identity *who, struct call **call, struct acl lists[LIST_KINDS])
+static err_t fetch(struct inode *inode, const struct identity *who, struct call **call, struct acl lists[LIST_KINDS])
 {
     GETACL3res result;
     const GETACL3resok *ok = &result.GETACL3res_u.resok;
-    const uint32_t wanted = node_is_directory(node) ? BOTH_LISTS : NFSACL_MASK_ACL_ENTRY | NFSACL_MASK_ACL_COUNT;
-    TRY(call_server(node, who, &acl_GET, &(GETACL3args){handle_of(node), wanted}, call, &result));
-    node_observe(node, &ok->attr, *call);
+    const uint32_t wanted = inode_is_directory(inode) ? BOTH_LISTS : NFSACL_MASK_ACL_ENTRY | NFSACL_MASK_ACL_COUNT;
+    TRY(call_server(inode, who, &acl_GET, &(GETACL3args){handle_of(inode), wanted}, call, &result));
+    inode_observe(inode, &ok->attr, *call);
     lists[ACCESS_LIST] = (struct acl){ok->ace.ace_val, ok->ace.ace_len};
     lists[DEFAULT_LIST] = (struct acl){ok->default_ace.default_ace_val, ok->default_ace.default_ace_len};
     return E_OK;
 }
 
 /* The server replaces both lists. */
-static err_t store(struct node *node, const struct identity *who, const struct acl lists[LIST_KINDS])
+static err_t store(struct inode *inode, const struct identity *who, const struct acl lists[LIST_KINDS])
 {
     SCOPED_CALL call = NULL;
     SETACL3res result;
     const struct acl own = lists[ACCESS_LIST], inherited = lists[DEFAULT_LIST];
     if (own.count + inherited.count > ENTRIES_MAX)
         return E_FULL;
-    SETACL3args arguments = {.dir = handle_of(node),
+    SETACL3args arguments = {.dir = handle_of(inode),
                              .mask = NFSACL_MASK_ACL_ENTRY,
                              .ace_count = own.count,
                              .ace = {own.count, own.entries},
                              .default_ace_count = inherited.count,
                              .default_ace = {inherited.count, inherited.entries}};
-    if (node_is_directory(node))
+    if (inode_is_directory(inode))
         arguments.mask |= NFSACL_MASK_ACL_DEFAULT_ENTRY;
-    const err_t err = call_server(node, who, &acl_SET, &arguments, &call, &result);
+    const err_t err = call_server(inode, who, &acl_SET, &arguments, &call, &result);
     if (call)
-        node_changed(node, &(wcc_data){0}, call);
-    memset(node->permissions, 0, sizeof node->permissions);
+        inode_changed(inode, &(wcc_data){0}, call);
+    memset(inode->permissions, 0, sizeof inode->permissions);
     return err;
 }
 
 /* ---- new files ---- */
 
-static err_t learn_default(struct node *directory, const struct identity *who, struct default_acl *known)
+static err_t learn_default(struct inode *directory, const struct identity *who, struct default_acl *known)
 {
     SCOPED_CALL call = NULL;
     struct acl lists[LIST_KINDS] = {0};
@@ -129,7 +129,7 @@ static err_t learn_default(struct node *directory, const struct identity *who, s
 }
 
 /* The server would limit the mode too, but an exclusive creation sets it in a second call. */
-err_t acls_apply_default(struct node *directory, const struct identity *who, uint32_t masked, uint32_t *mode)
+err_t acls_apply_default(struct inode *directory, const struct identity *who, uint32_t masked, uint32_t *mode)
 {
     struct default_acl *known = &directory->default_acl;
     if (!known->is_known || known->version != directory->version || host_now() - directory->heard_ns >= TRUST_NS)
@@ -139,7 +139,7 @@ err_t acls_apply_default(struct node *directory, const struct identity *who, uin
     return E_OK;
 }
 
-void acls_inherit(struct node *directory, const struct node *parent)
+void acls_inherit(struct inode *directory, const struct inode *parent)
 {
     directory->default_acl = parent->default_acl;
     directory->default_acl.is_known &= parent->default_acl.version == parent->version;
@@ -159,13 +159,13 @@ static uint32_t shown_id(const nfsacl_ace *entry)
 }
 
 /* A private group without a site id must not stand for its account's primary group, which has other members. */
-static bool find_site_id(const struct node *node, struct xattr_entry entry, uint32_t *id_out)
+static bool find_site_id(const struct inode *inode, struct xattr_entry entry, uint32_t *id_out)
 {
     *id_out = 0;
     switch (entry.tag) {
     case NFSACL_TYPE_USER_OBJ:
     case NFSACL_TYPE_GROUP_OBJ:
-        *id_out = entry.tag == NFSACL_TYPE_USER_OBJ ? node->attributes.uid : node->attributes.gid;
+        *id_out = entry.tag == NFSACL_TYPE_USER_OBJ ? inode->attributes.uid : inode->attributes.gid;
         return true;
     case NFSACL_TYPE_USER:
     case NFSACL_TYPE_GROUP:
@@ -192,11 +192,11 @@ static err_t put(struct vfs_xattr_call *call, const void *from, uint32_t bytes)
     return E_OK;
 }
 
-static err_t list_names(struct node *node, const struct identity *who, struct vfs_xattr_call *call)
+static err_t list_names(struct inode *inode, const struct identity *who, struct vfs_xattr_call *call)
 {
     SCOPED_CALL fetched = NULL;
     struct acl lists[LIST_KINDS];
-    const err_t err = fetch(node, who, &fetched, lists);
+    const err_t err = fetch(inode, who, &fetched, lists);
     if (err)
         return err == E_NOT_SUPPORTED ? E_OK : err;
     for (enum list_kind kind = 0; kind < LIST_KINDS; kind++)
@@ -220,7 +220,7 @@ static err_t encode(struct acl acl, struct vfs_xattr_call *call)
 }
 
 /* `acl` is empty, and has space for ENTRIES_MAX. `flag` is added to each tag. */
-static err_t take_entries(const struct node *node, const char *from, uint32_t count, uint32_t flag, struct acl *acl)
+static err_t take_entries(const struct inode *inode, const char *from, uint32_t count, uint32_t flag, struct acl *acl)
 {
     const uint32_t needed = NFSACL_TYPE_USER_OBJ | NFSACL_TYPE_GROUP_OBJ | OTHER_TAG;
     uint32_t seen = 0;
@@ -230,7 +230,7 @@ static err_t take_entries(const struct node *node, const char *from, uint32_t co
         uint32_t id;
         memcpy(&e, from, sizeof e);
         const bool may_repeat = e.tag == NFSACL_TYPE_USER || e.tag == NFSACL_TYPE_GROUP;
-        if (e.permissions > 7 || !find_site_id(node, e, &id) || seen >= (may_repeat ? 2u * e.tag : e.tag))
+        if (e.permissions > 7 || !find_site_id(inode, e, &id) || seen >= (may_repeat ? 2u * e.tag : e.tag))
             return E_INVALID;
         seen |= e.tag;
         acl->entries[acl->count++] = (nfsacl_ace){e.tag | flag, id, e.permissions};
@@ -243,7 +243,7 @@ static err_t take_entries(const struct node *node, const char *from, uint32_t co
     return !count || ((seen & needed) == needed && seen & MASK_TAG) ? E_OK : E_INVALID;
 }
 
-static err_t decode(const struct node *node, enum list_kind kind, const char *value, uint32_t bytes, struct acl *acl)
+static err_t decode(const struct inode *inode, enum list_kind kind, const char *value, uint32_t bytes, struct acl *acl)
 {
     uint32_t version;
     if (!bytes)
@@ -253,52 +253,52 @@ static err_t decode(const struct node *node, enum list_kind kind, const char *va
     memcpy(&version, value, sizeof version);
     if (version != XATTR_VERSION)
         return E_NOT_SUPPORTED;
-    return take_entries(node, value + sizeof version, (bytes - sizeof version) / sizeof(struct xattr_entry),
+    return take_entries(inode, value + sizeof version, (bytes - sizeof version) / sizeof(struct xattr_entry),
                         kind == DEFAULT_LIST ? NFSACL_TYPE_DEFAULT : 0, acl);
 }
 
 /* An empty value removes the list. */
-static err_t replace(struct node *node, const struct identity *who, enum list_kind kind, const char *value,
+static err_t replace(struct inode *inode, const struct identity *who, enum list_kind kind, const char *value,
                      uint32_t bytes)
 {
     SCOPED_CALL fetched = NULL;
     nfsacl_ace entries[ENTRIES_MAX];
     struct acl lists[LIST_KINDS], given = {entries, 0};
-    TRY(fetch(node, who, &fetched, lists));
-    TRY(decode(node, kind, value, bytes, &given));
-    if (kind == DEFAULT_LIST && !node_is_directory(node))
+    TRY(fetch(inode, who, &fetched, lists));
+    TRY(decode(inode, kind, value, bytes, &given));
+    if (kind == DEFAULT_LIST && !inode_is_directory(inode))
         return given.count ? E_ACCESS : E_OK;
     lists[kind] = given;
-    TRY(writes_flush(node)); /* the new ACL may forbid them */
-    TRY(store(node, who, lists));
-    events_of_use(node, IN_ATTRIB);
+    TRY(writes_flush(inode)); /* the new ACL may forbid them */
+    TRY(store(inode, who, lists));
+    events_of_use(inode, IN_ATTRIB);
     return E_OK;
 }
 
-static err_t get(struct node *node, const struct identity *who, enum list_kind kind, struct vfs_xattr_call *call)
+static err_t get(struct inode *inode, const struct identity *who, enum list_kind kind, struct vfs_xattr_call *call)
 {
     SCOPED_CALL fetched = NULL;
     struct acl lists[LIST_KINDS];
-    TRY(fetch(node, who, &fetched, lists));
+    TRY(fetch(inode, who, &fetched, lists));
     if (!exists(lists, kind))
         return E_NOT_FOUND;
     return encode(lists[kind], call);
 }
 
 /* Linux checks the file first, and only then finds that NFS has no attributes of users. */
-static err_t refuse_other(struct node *node, const struct identity *who, bool changes)
+static err_t refuse_other(struct inode *inode, const struct identity *who, bool changes)
 {
-    if (node->attributes.type != NF3REG && !node_is_directory(node))
+    if (inode->attributes.type != NF3REG && !inode_is_directory(inode))
         return changes ? E_NOT_PERMITTED : E_NOT_FOUND;
-    TRY(node_permits(node, who, changes ? ACCESS3_MODIFY : ACCESS3_READ));
+    TRY(inode_permits(inode, who, changes ? ACCESS3_MODIFY : ACCESS3_READ));
     return E_NOT_SUPPORTED;
 }
 
-err_t acls_xattr(struct node *node, const struct identity *who, struct vfs_xattr_call *call)
+err_t acls_xattr(struct inode *inode, const struct identity *who, struct vfs_xattr_call *call)
 {
     call->result_bytes = 0;
     if (call->action == XATTR_ACTION_LIST)
-        return list_names(node, who, call);
+        return list_names(inode, who, call);
     if (call->action == XATTR_ACTION_SAVE || call->action < XATTR_ACTION_GET || call->action > XATTR_ACTION_REMOVE)
         return E_NOT_SUPPORTED;
     for (enum list_kind kind = 0; kind < LIST_KINDS; kind++) {
@@ -306,9 +306,9 @@ err_t acls_xattr(struct node *node, const struct identity *who, struct vfs_xattr
         if (call->argument_bytes < name_bytes || memcmp(call->argument, xattr_names[kind], name_bytes) != 0)
             continue;
         if (call->action == XATTR_ACTION_GET)
-            return get(node, who, kind, call);
+            return get(inode, who, kind, call);
         const uint32_t value_bytes = call->action == XATTR_ACTION_REMOVE ? 0 : call->argument_bytes - name_bytes;
-        return replace(node, who, kind, (const char *)call->argument + name_bytes, value_bytes);
+        return replace(inode, who, kind, (const char *)call->argument + name_bytes, value_bytes);
     }
-    return refuse_other(node, who, vfs_xattr_changes(call->action));
+    return refuse_other(inode, who, vfs_xattr_changes(call->action));
 }

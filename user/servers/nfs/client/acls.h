@@ -14,9 +14,9 @@
 #define ACL_UNMAPPED_BASE 1000000000u
 
 /* The mode of a new file. `masked` are the bits that the umask has taken from *mode. */
-err_t acls_apply_default(struct node *directory, const struct identity *who, uint32_t masked, uint32_t *mode);
+err_t acls_apply_default(struct inode *directory, const struct identity *who, uint32_t masked, uint32_t *mode);
 /* Saves the call for a directory that this client has just made. */
-void acls_inherit(struct node *directory, const struct node *parent);
+void acls_inherit(struct inode *directory, const struct inode *parent);
 
 /* A request for extended attributes. ACLs are the only ones. */
-err_t acls_xattr(struct node *node, const struct identity *who, struct vfs_xattr_call *call);
+err_t acls_xattr(struct inode *inode, const struct identity *who, struct vfs_xattr_call *call);

@@ -16,7 +16,7 @@
 #include "host.h"
 #include "opened.h"
 
-#define DELAY_NS    SECOND
+#define DELAY_NS    NS_PER_S
 #define PLACERS_MAX 32u
 #define BATCH_SHARE 8u /* of the limit of unwritten bytes */
 #define TOTAL_SHARE 2u
@@ -24,7 +24,7 @@
 struct batch {
     struct list in_queue;
     struct list files; /* whose position is in it */
-    struct node *node;
+    struct inode *inode;
     const struct identity *who;
     uint64_t since_ns;
     uint32_t bytes, capacity;
@@ -46,7 +46,11 @@ static struct batch *batch_of(const struct list *item)
 
 static struct batch *next_to_place(void)
 {
-    list_for_each(item, &due) if (!batch_of(item)->node->is_placing) return batch_of(item);
+    list_for_each(item, &due)
+    {
+        if (!batch_of(item)->inode->is_placing)
+            return batch_of(item);
+    }
     return NULL;
 }
 
@@ -63,38 +67,38 @@ static void wake_placer(void)
         placers++;
 }
 
-/* With the node's gate. E_NO_SESSION: the lock may be lost, and nothing is written. */
+/* With the inode's mutex. E_NO_SESSION: the lock may be lost, and nothing is written. */
 static err_t write_at_end(const struct batch *b, const struct end_lock *lock, uint64_t *offset_out)
 {
-    struct node *node = b->node;
+    struct inode *inode = b->inode;
     uint32_t count;
-    const err_t err = node_fetch_attributes(node, b->who);
-    *offset_out = node->bytes;
+    const err_t err = inode_fetch_attributes(inode, b->who);
+    *offset_out = inode->bytes;
     TRY(err);
     if (!host_end_is_sure(lock))
         return E_NO_SESSION;
-    TRY(writes_add(node, b->who, *offset_out, b->data, b->bytes, &count));
-    TRY(writes_commit(node));
+    TRY(writes_add(inode, b->who, *offset_out, b->data, b->bytes, &count));
+    TRY(writes_commit(inode));
     return count == b->bytes ? E_OK : E_NO_MEMORY;
 }
 
 /* The batch still grows while it first waits for the lock. */
 static err_t try_to_place(struct batch *b, uint64_t *offset_out)
 {
-    struct node *node = b->node;
-    const uint64_t fsid = node->attributes.fsid, fileid = node->attributes.fileid;
+    struct inode *inode = b->inode;
+    const uint64_t fsid = inode->attributes.fsid, fileid = inode->attributes.fileid;
     struct end_lock lock;
     client_leave();
     host_lock_end(fsid, fileid, &lock);
     client_enter();
-    if (node->batch == b) {
-        ASSERT(node->placed_bytes + b->bytes == node->appended_bytes);
-        node->batch = NULL;
+    if (inode->batch == b) {
+        ASSERT(inode->placed_bytes + b->bytes == inode->appended_bytes);
+        inode->batch = NULL;
         pthread_cond_broadcast(&has_placed);
     }
-    (void)gate_enter(&node->gate);
+    (void)mutex_lock(&inode->mutex);
     const err_t err = write_at_end(b, &lock, offset_out);
-    gate_leave(&node->gate);
+    mutex_unlock(&inode->mutex);
     client_leave();
     const bool was_held = host_unlock_end(&lock);
     client_enter();
@@ -106,19 +110,19 @@ static err_t try_to_place(struct batch *b, uint64_t *offset_out)
 
 static void place(struct batch *b)
 {
-    struct node *node = b->node;
+    struct inode *inode = b->inode;
     uint64_t offset;
     err_t err;
     do
         err = try_to_place(b, &offset);
     while (err == E_NO_SESSION);
     if (err)
-        writes_note_error(node, err);
+        writes_note_error(inode, err);
     while (!list_empty(&b->files)) {
         struct opened *o = container_of(list_pop(&b->files), struct opened, in_batch);
         o->position = offset + o->end_in_batch;
     }
-    node->placed_bytes += b->bytes;
+    inode->placed_bytes += b->bytes;
 }
 
 static void placing_thread(void *unused)
@@ -130,21 +134,21 @@ static void placing_thread(void *unused)
             (void)client_wait(&has_work);
         idle_placers--;
         list_remove(&b->in_queue);
-        b->node->is_placing = true;
+        b->inode->is_placing = true;
         wake_placer();
         place(b);
-        b->node->is_placing = false;
+        b->inode->is_placing = false;
         pthread_cond_broadcast(&has_placed);
         held_bytes -= b->capacity;
-        node_release(b->node);
+        inode_release(b->inode);
         free(b->data);
         free(b);
     }
 }
 
-void appends_hurry(struct node *node)
+void appends_hurry(struct inode *inode)
 {
-    struct batch *b = node->batch;
+    struct batch *b = inode->batch;
     if (!b || b->is_due)
         return;
     b->is_due = true;
@@ -156,7 +160,7 @@ void appends_hurry(struct node *node)
 static void hurry_older_than(uint64_t ns)
 {
     while (!list_empty(&young) && host_now() - batch_of(young.next)->since_ns >= ns)
-        appends_hurry(batch_of(young.next)->node);
+        appends_hurry(batch_of(young.next)->inode);
 }
 
 void appends_tick(void)
@@ -167,11 +171,11 @@ void appends_tick(void)
 
 /* ---- waiting ---- */
 
-err_t appends_settle(struct node *node)
+err_t appends_settle(struct inode *inode)
 {
-    const uint64_t wanted = node->appended_bytes;
-    appends_hurry(node);
-    while (node->placed_bytes < wanted)
+    const uint64_t wanted = inode->appended_bytes;
+    appends_hurry(inode);
+    while (inode->placed_bytes < wanted)
         TRY(client_wait(&has_placed));
     return E_OK;
 }
@@ -192,14 +196,14 @@ static uint64_t batch_bytes_max(void)
     return the_mount.limits.unwritten_bytes / BATCH_SHARE;
 }
 
-static err_t await_capacity(struct node *node, const struct identity *who, uint32_t bytes)
+static err_t await_capacity(struct inode *inode, const struct identity *who, uint32_t bytes)
 {
     for (;;) {
-        const struct batch *b = node->batch;
+        const struct batch *b = inode->batch;
         if (held_bytes >= the_mount.limits.unwritten_bytes / TOTAL_SHARE)
             hurry_older_than(0);
         else if (b && (b->who != who || b->bytes + bytes > batch_bytes_max()))
-            appends_hurry(node);
+            appends_hurry(inode);
         else
             return E_OK;
         TRY(client_wait(&has_placed));
@@ -220,42 +224,42 @@ static bool reserve(struct batch *b, uint32_t bytes)
     return true;
 }
 
-static bool begin_batch(struct node *node, const struct identity *who, uint32_t capacity)
+static bool begin_batch(struct inode *inode, const struct identity *who, uint32_t capacity)
 {
     struct batch *b = calloc(1, sizeof *b);
     if (!b || !reserve(b, capacity)) {
         free(b);
         return false;
     }
-    b->node = node_hold(node);
+    b->inode = inode_hold(inode);
     b->who = who;
     b->since_ns = host_now();
     list_init(&b->files);
     list_append(&young, &b->in_queue);
-    node->batch = b;
+    inode->batch = b;
     return true;
 }
 
 err_t appends_add(struct opened *o, const void *from, uint32_t bytes)
 {
-    struct node *node = o->node;
+    struct inode *inode = o->inode;
     if (!bytes)
         return E_OK;
-    TRY(await_capacity(node, o->who, bytes));
+    TRY(await_capacity(inode, o->who, bytes));
     bool failed;
-    if (node->batch)
-        failed = !reserve(node->batch, node->batch->bytes + bytes);
+    if (inode->batch)
+        failed = !reserve(inode->batch, inode->batch->bytes + bytes);
     else
-        failed = !begin_batch(node, o->who, bytes);
+        failed = !begin_batch(inode, o->who, bytes);
     if (failed)
         return E_NO_MEMORY;
-    struct batch *b = node->batch;
+    struct batch *b = inode->batch;
     memcpy(b->data + b->bytes, from, bytes);
     o->end_in_batch = b->bytes += bytes;
-    node->appended_bytes += bytes;
+    inode->appended_bytes += bytes;
     list_remove(&o->in_batch);
     list_append(&b->files, &o->in_batch);
     if (b->bytes >= batch_bytes_max() / 2)
-        appends_hurry(node);
+        appends_hurry(inode);
     return E_OK;
 }

@@ -6,7 +6,7 @@
 
 #include <vfs/locks.h>
 
-#include "nodes.h"
+#include "inodes.h"
 
 #define LOCK_ID_BITS 12u /* of an owner's id at the server, after the client's prefix */
 
@@ -18,7 +18,7 @@ struct payer {
 
 /* What this client has or wants on a range of a file. */
 struct claim {
-    struct node *node;
+    struct inode *inode;
     const struct identity *who;
     uint64_t first, last;
     uint32_t type; /* enum file_lock_type */

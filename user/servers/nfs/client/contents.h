@@ -1,9 +1,9 @@
-/* The contents of regular files. Each function needs a reference to its node. */
+/* The contents of regular files. Each function needs a reference to its inode. */
 #pragma once
 
 #include <abi/paging.h>
 
-#include "nodes.h"
+#include "inodes.h"
 
 static inline uint64_t page_start(uint64_t offset)
 {
@@ -25,52 +25,52 @@ struct reader {
 };
 
 /* Blocks. Gives fewer bytes only at the end of the file. Without `to` it only tries to get them into the pages. */
-err_t reads_copy(struct node *node, const struct identity *who, struct reader *reader, uint64_t offset, void *to,
+err_t reads_copy(struct inode *inode, const struct identity *who, struct reader *reader, uint64_t offset, void *to,
                  uint32_t bytes, uint32_t *count_out);
-/* NULL without memory. The pages last while the node has a use. */
-struct pages *reads_pages(struct node *node);
-void reads_drop_pages(struct node *node);
+/* NULL without memory. The pages last while the inode has a use. */
+struct pages *reads_pages(struct inode *inode);
+void reads_drop_pages(struct inode *inode);
 /* Nothing that is cached or in flight may serve a later read. */
-void reads_forget(struct node *node);
+void reads_forget(struct inode *inode);
 /* Before a truncation, whose last page may be pinned. */
-void reads_clear_tail(struct node *node, uint64_t end);
+void reads_clear_tail(struct inode *inode, uint64_t end);
 /* The range has changed on the server, so a reply in flight may predate the change. */
-void reads_spoil(struct node *node, uint64_t offset, uint64_t end);
+void reads_spoil(struct inode *inode, uint64_t offset, uint64_t end);
 
 /* ---- writes.c ---- */
 
-/* These three block, and need the node's gate. Errors of the server come later, in node->write_error. */
-err_t writes_add(struct node *node, const struct identity *who, uint64_t offset, const void *from, uint32_t bytes,
+/* These three block, and need the inode's mutex. Errors of the server come later, in inode->write_error. */
+err_t writes_add(struct inode *inode, const struct identity *who, uint64_t offset, const void *from, uint32_t bytes,
                  uint32_t *count_out);
-err_t writes_send(struct node *node);   /* until the server has all data, and its attributes show them */
-err_t writes_commit(struct node *node); /* until they are durable, or have failed */
-/* Blocks, and takes the gate. As writes_commit, but also for appends and the stores of shared mappings. */
-err_t writes_flush(struct node *node);
-/* Blocks, and needs the gate. Turns the stores of shared mappings into writes. */
-void writes_collect_stores(struct node *node);
+err_t writes_send(struct inode *inode);   /* until the server has all data, and its attributes show them */
+err_t writes_commit(struct inode *inode); /* until they are durable, or have failed */
+/* Blocks, and takes the mutex. As writes_commit, but also for appends and the stores of shared mappings. */
+err_t writes_flush(struct inode *inode);
+/* Blocks, and needs the mutex. Turns the stores of shared mappings into writes. */
+void writes_collect_stores(struct inode *inode);
 /* Blocks until all writes of all files have ended. */
 err_t writes_commit_all(void);
 
 /* Begins to make them durable. */
-void writes_hurry(struct node *node);
-uint64_t writes_end(const struct node *node);
+void writes_hurry(struct inode *inode);
+uint64_t writes_end(const struct inode *inode);
 /* Copies those that lie in the range over the server's bytes. */
-void writes_overlay(const struct node *node, uint64_t offset, char *to, uint64_t bytes);
+void writes_overlay(const struct inode *inode, uint64_t offset, char *to, uint64_t bytes);
 /* Counts bytes that were lost. */
-void writes_note_error(struct node *node, err_t err);
+void writes_note_error(struct inode *inode, err_t err);
 /* A lock on the file is lost. Those that would still have to be sent fail. */
-void writes_fence(struct node *node);
+void writes_fence(struct inode *inode);
 void writes_tick(void);
 
 /* ---- appends.c ---- */
 
 struct opened;
 
-/* These three block, and the caller must not have the node's gate. Errors of the server come as for writes_add. */
+/* These three block, and the caller must not have the inode's mutex. Errors of the server come as for writes_add. */
 err_t appends_add(struct opened *file, const void *from, uint32_t bytes);
-err_t appends_settle(struct node *node); /* until its earlier appends are durable, or have failed */
+err_t appends_settle(struct inode *inode); /* until its earlier appends are durable, or have failed */
 err_t appends_settle_all(void);
-void appends_hurry(struct node *node);
+void appends_hurry(struct inode *inode);
 void appends_tick(void);
 
 /* ---- locks.c ---- */
@@ -88,7 +88,7 @@ bool locks_are_lost(const struct opened *file);
 /* Blocks until the locks taken through this file are confirmed. E_IO if one is lost. */
 err_t locks_check(const struct opened *file);
 /* Whether the file has locks that are not confirmed in the present term. */
-bool locks_are_in_doubt(const struct node *node);
+bool locks_are_in_doubt(const struct inode *inode);
 /* Blocks. Takes over a file of which an earlier process of this client has left a note, and releases what it held. */
 err_t locks_adopt(const nfs_fh3 *handle, const struct identity *who, uint32_t user);
 /* Blocks. Releases the owner's locks on a file if an earlier process of this client has left them.

@@ -1,5 +1,6 @@
 #include "events.h"
 
+#include <base/fnv.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -12,13 +13,9 @@ struct watched {
 
 static struct hash_table watched;
 
-/* FNV-1a. */
-struct file_key events_key(const struct node *node)
+struct file_key events_key(const struct inode *inode)
 {
-    uint64_t hash = 0xcbf29ce484222325;
-    for (uint32_t i = 0; i < node->handle_bytes; i++)
-        hash = (hash ^ (uint8_t)node->handle[i]) * 0x100000001b3;
-    return (struct file_key){file_space_of_mount(the_mount.device), hash};
+    return (struct file_key){file_space_of_mount(the_mount.device), fnv1a_64(inode->handle, inode->handle_bytes)};
 }
 
 /* ---- the watched files ---- */
@@ -72,9 +69,9 @@ void events_end_sweep(void)
     }
 }
 
-static uint32_t mask_of(const struct node *node)
+static uint32_t mask_of(const struct inode *inode)
 {
-    const struct watched *w = node && watched.count ? find(events_key(node).id) : NULL;
+    const struct watched *w = inode && watched.count ? find(events_key(inode).id) : NULL;
     return w ? w->mask : 0;
 }
 
@@ -87,35 +84,35 @@ static void set_name(struct file_name *to, struct name name)
     strcpy(to->text, name.text);
 }
 
-static uint32_t mask_of_kind(const struct node *node)
+static uint32_t mask_of_kind(const struct inode *inode)
 {
-    return vfs_mask_of_kind(kind_of_type(node->attributes.type));
+    return vfs_mask_of_kind(kind_of_type(inode->attributes.type));
 }
 
 /* The mode hides nothing from a directory's watch, since only the server knows who may read the file. */
-bool events_are_wanted(const struct node *node)
+bool events_are_wanted(const struct inode *inode)
 {
-    return mask_of(node) || mask_of(node->parent);
+    return mask_of(inode) || mask_of(inode->parent);
 }
 
-void events_of_use(const struct node *node, uint32_t mask)
+void events_of_use(const struct inode *inode, uint32_t mask)
 {
-    struct node *directory = node->orphan || node->is_removed ? NULL : node->parent;
-    if (!((mask_of(node) | mask_of(directory)) & mask))
+    struct inode *directory = inode->orphan || inode->is_removed ? NULL : inode->parent;
+    if (!((mask_of(inode) | mask_of(directory)) & mask))
         return;
-    struct file_event e = {mask | mask_of_kind(node), 0444, .file = events_key(node)};
+    struct file_event e = {mask | mask_of_kind(inode), 0444, .file = events_key(inode)};
     if (directory)
-        set_name(&e.name, (struct name){directory, node->name});
+        set_name(&e.name, (struct name){directory, inode->name});
     host_report_event(&e);
 }
 
-void events_of_end(const struct node *node)
+void events_of_end(const struct inode *inode)
 {
-    if (mask_of(node))
-        host_report_event(&(struct file_event){IN_DELETE_SELF, .file = events_key(node)});
+    if (mask_of(inode))
+        host_report_event(&(struct file_event){IN_DELETE_SELF, .file = events_key(inode)});
 }
 
-void events_of_new_name(struct name name, uint32_t kind, const struct node *linked)
+void events_of_new_name(struct name name, uint32_t kind, const struct inode *linked)
 {
     if (!mask_of(name.directory) && !mask_of(linked))
         return;
@@ -126,34 +123,34 @@ void events_of_new_name(struct name name, uint32_t kind, const struct node *link
     host_report_event(&e);
 }
 
-err_t events_before_loss(struct node *node, const struct identity *who)
+err_t events_before_loss(struct inode *inode, const struct identity *who)
 {
-    if (mask_of(node))
-        return node_refresh(node, who);
+    if (mask_of(inode))
+        return inode_refresh(inode, who);
     return E_OK;
 }
 
-/* The node's attributes are still those from before the loss of the name. */
-static uint32_t mask_of_loss(const struct node *node)
+/* The inode's attributes are still those from before the loss of the name. */
+static uint32_t mask_of_loss(const struct inode *inode)
 {
-    const bool was_last = node_is_directory(node) || node->attributes.nlink <= 1;
-    return was_last && !node->uses && !node->orphan ? IN_DELETE_SELF : 0;
+    const bool was_last = inode_is_directory(inode) || inode->attributes.nlink <= 1;
+    return was_last && !inode->uses && !inode->orphan ? IN_DELETE_SELF : 0;
 }
 
-void events_of_removal(struct name name, const struct node *node)
+void events_of_removal(struct name name, const struct inode *inode)
 {
-    if (!mask_of(name.directory) && !mask_of(node))
+    if (!mask_of(name.directory) && !mask_of(inode))
         return;
-    struct file_event e = {IN_DELETE | mask_of_kind(node) | mask_of_loss(node), .file = events_key(node)};
+    struct file_event e = {IN_DELETE | mask_of_kind(inode) | mask_of_loss(inode), .file = events_key(inode)};
     set_name(&e.name, name);
     host_report_event(&e);
 }
 
-void events_of_rename(struct name from, const struct node *node, struct name to, const struct node *replaced)
+void events_of_rename(struct name from, const struct inode *inode, struct name to, const struct inode *replaced)
 {
-    if (!mask_of(from.directory) && !mask_of(to.directory) && !mask_of(node) && !mask_of(replaced))
+    if (!mask_of(from.directory) && !mask_of(to.directory) && !mask_of(inode) && !mask_of(replaced))
         return;
-    struct file_event e = {IN_MOVE | mask_of_kind(node), .file = events_key(node)};
+    struct file_event e = {IN_MOVE | mask_of_kind(inode), .file = events_key(inode)};
     if (replaced) {
         e.mask |= mask_of_loss(replaced);
         e.replaced = events_key(replaced);

@@ -1,5 +1,6 @@
 /* Listings come from the server each time. Their attributes and handles fill the caches, which saves `ls -l` its calls.
  */
+#include <base/vector.h>
 #include <stdlib.h>
 #include <string.h>
 #include <vfs/vfs.h>
@@ -24,32 +25,29 @@ static bool is_listed(const char *name)
            strlen(name) <= VFS_NAME_MAX;
 }
 
-static err_t add(struct listing *l, struct node *directory, const entryplus3 *e, uint64_t number, uint64_t changes)
+static err_t add(struct listing *l, struct inode *directory, const entryplus3 *e, uint64_t number, uint64_t changes)
 {
     const fattr3 *a =
         e->name_attributes.attributes_follow == TRUE ? &e->name_attributes.post_op_attr_u.attributes : NULL;
-    if (!(l->count & (l->count - 1))) {
-        struct listed *more = realloc(l->entries, (2 * l->count + 1) * sizeof *more);
-        if (!more)
-            return E_NO_MEMORY;
-        l->entries = more;
-    }
+    if (!GROW_ARRAY(&l->entries, l->count, 1, realloc))
+        return E_NO_MEMORY;
     char *name = strdup(e->name);
     if (!name)
         return E_NO_MEMORY;
-    l->entries[l->count++] = (struct listed){.cookie = e->cookie,
-                                             .inode = inode_of(a ? a->fsid : directory->attributes.fsid, e->fileid),
-                                             .kind = a ? kind_of_type(a->type) : 0,
-                                             .name = name};
-    struct node *node =
-        a && e->name_handle.handle_follows == TRUE ? node_find(&e->name_handle.post_op_fh3_u.handle, a, number) : NULL;
-    if (node)
-        names_note(directory, name, node, changes);
-    node_release(node);
+    l->entries[l->count++] =
+        (struct listed){.cookie = e->cookie,
+                        .inode = inode_number_of(a ? a->fsid : directory->attributes.fsid, e->fileid),
+                        .kind = a ? kind_of_type(a->type) : 0,
+                        .name = name};
+    struct inode *inode =
+        a && e->name_handle.handle_follows == TRUE ? inode_find(&e->name_handle.post_op_fh3_u.handle, a, number) : NULL;
+    if (inode)
+        names_note(directory, name, inode, changes);
+    inode_release(inode);
     return E_OK;
 }
 
-static err_t ask(struct listing *l, struct node *directory, const struct identity *who, uint64_t position,
+static err_t ask(struct listing *l, struct inode *directory, const struct identity *who, uint64_t position,
                  struct call **call, struct listing_head *head)
 {
     const uint32_t bytes = the_mount.listing_bytes;
@@ -61,14 +59,14 @@ static err_t ask(struct listing *l, struct node *directory, const struct identit
     }
     err_t err = E_NOT_SUPPORTED;
     if (!lacks_plus)
-        err = node_call(directory, who, &nfs_READDIRPLUS, &plus, call, head);
+        err = inode_call(directory, who, &nfs_READDIRPLUS, &plus, call, head);
     if (err != E_NOT_SUPPORTED)
         return err;
     lacks_plus = true;
-    return node_call(directory, who, &nfs_READDIR, &plain, call, head);
+    return inode_call(directory, who, &nfs_READDIR, &plain, call, head);
 }
 
-static err_t fetch(struct listing *l, struct node *directory, const struct identity *who, uint64_t position)
+static err_t fetch(struct listing *l, struct inode *directory, const struct identity *who, uint64_t position)
 {
     SCOPED_CALL call = NULL;
     struct listing_head head;
@@ -80,7 +78,7 @@ static err_t fetch(struct listing *l, struct node *directory, const struct ident
         err = ask(l, directory, who, position, &call, &head);
     }
     TRY(err);
-    node_observe(directory, &head.directory, call);
+    inode_observe(directory, &head.directory, call);
     memcpy(l->verifier, head.verifier, sizeof l->verifier);
     l->start = l->end = position;
     for (entryplus3 e;;) {
@@ -109,7 +107,7 @@ static uint32_t index_of(const struct listing *l, uint64_t position)
     return UINT32_MAX;
 }
 
-err_t listing_read(struct listing *l, struct node *directory, const struct identity *who, uint64_t position,
+err_t listing_read(struct listing *l, struct inode *directory, const struct identity *who, uint64_t position,
                    const struct listed **entries_out, uint32_t *count_out)
 {
     *count_out = 0;

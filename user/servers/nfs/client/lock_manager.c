@@ -14,7 +14,7 @@
 #include "arbiter.h"
 #include "host.h"
 
-#define ASK_PAUSE_NS SECOND /* after another client has released nothing */
+#define ASK_PAUSE_NS NS_PER_S /* after another client has released nothing */
 
 /* These two are no status of the protocol. */
 #define NOT_SENT   ((nlmstat4)100)
@@ -70,7 +70,7 @@ static err_t await(bool is_patient)
     while (!term()) {
         const err_t err = examine();
         if (err == E_UNREACHABLE && is_patient)
-            TRY(client_pause(&never, SECOND));
+            TRY(client_pause(&never, NS_PER_S));
         else if (err)
             return err == E_INTERRUPTED ? err : E_FULL;
     }
@@ -101,7 +101,7 @@ void lock_manager_tick(void)
 static nlm4_lock describe(const struct claim *c, uint32_t id)
 {
     return (nlm4_lock){.caller_name = machine_name,
-                       .fh = {{c->node->handle_bytes, c->node->handle}},
+                       .fh = {{c->inode->handle_bytes, c->inode->handle}},
                        .oh = machine_name,
                        .svid = id,
                        .l_offset = c->first,
@@ -125,7 +125,7 @@ static nlmstat4 call_manager(const struct claim *c, const struct procedure *proc
     } result;
     if (!c->term || c->term != term())
         return NOT_SENT;
-    const struct call_text text = node_call_text(c->node, c->who, procedure, arguments);
+    const struct call_text text = inode_call_text(c->inode, c->who, procedure, arguments);
     const struct caller *caller = client_work_for(NULL);
     const err_t err = rpc_call(&manager, &text, &call, &result);
     client_work_for(caller);
@@ -157,7 +157,7 @@ static nlmstat4 call_unlock(const struct claim *c, uint32_t id)
     if (status != NLM4_FAILED)
         return status;
     struct claim as_owner = *c;
-    as_owner.who = &(struct identity){.uid = c->node->attributes.uid, .gid = c->node->attributes.gid};
+    as_owner.who = &(struct identity){.uid = c->inode->attributes.uid, .gid = c->inode->attributes.gid};
     return call_manager(&as_owner, &lock_UNLOCK, &(NLM4_UNLOCKargs){next_cookie(), describe(c, id)}, NULL);
 }
 
@@ -269,17 +269,17 @@ err_t lock_manager_release(const struct claim *claim, uint32_t id)
 {
     ASSERT(lock_id_is_own(id) && id != the_mount.lock_id);
     return error_of(
-        call_unlock(&(struct claim){.node = claim->node, .who = claim->who, .last = UINT64_MAX, .term = term()}, id));
+        call_unlock(&(struct claim){.inode = claim->inode, .who = claim->who, .last = UINT64_MAX, .term = term()}, id));
 }
 
-static bool other_client_releases(const struct node *node, uint32_t id, uint32_t user)
+static bool other_client_releases(const struct inode *inode, uint32_t id, uint32_t user)
 {
     static uint64_t next_ns;
     if (host_now() < next_ns)
         return false;
     client_will_block();
     client_leave();
-    const bool has_released = host_ask_to_release(id >> LOCK_ID_BITS, id, user, node->handle, node->handle_bytes);
+    const bool has_released = host_ask_to_release(id >> LOCK_ID_BITS, id, user, inode->handle, inode->handle_bytes);
     client_enter();
     if (!has_released)
         next_ns = host_now() + ASK_PAUSE_NS;
@@ -296,7 +296,7 @@ static bool clear_way(const struct claim *c, uint32_t user)
         if (rival == released || rival == the_mount.lock_id)
             return false;
         if (lock_id_is_own(rival) ? lock_manager_release(c, rival) != E_OK
-                                  : !other_client_releases(c->node, rival, user))
+                                  : !other_client_releases(c->inode, rival, user))
             return false;
         released = rival;
     }

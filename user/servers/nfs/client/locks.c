@@ -21,13 +21,13 @@
 #include "lock_accounts.h"
 #include "opened.h"
 
-#define FIRST_PAUSE_NS (20 * MILLISECOND)
-#define CHECK_NS       (5 * SECOND)
-#define NOTE_KEPT_NS   (10 * SECOND)
-#define NOTE_RETRY_NS  (10 * SECOND)
+#define FIRST_PAUSE_NS (20 * NS_PER_MS)
+#define CHECK_NS       (5 * NS_PER_S)
+#define NOTE_KEPT_NS   (10 * NS_PER_S)
+#define NOTE_RETRY_NS  (10 * NS_PER_S)
 
 struct held {
-    struct list in_node;
+    struct list in_inode;
     struct vfs_lock lock;
     const struct identity *who;
     bool is_lost;
@@ -35,11 +35,11 @@ struct held {
 
 struct locks {
     struct list held, in_all;
-    struct node *node;
+    struct inode *inode;
     const struct arbiter *arbiter;
     const struct identity *who; /* the last to lock it, who also settles it */
     struct account *account;    /* of that one */
-    struct gate gate;           /* for each change of `held`, of the arbiter's locks and of the note */
+    struct mutex mutex;         /* for each change of `held`, of the arbiter's locks and of the note */
     uint32_t visitors;          /* threads that use this structure */
     uint32_t closers;           /* of those, the ones that are about to release a closed file's locks */
     uint64_t term;              /* in which the locks were last confirmed */
@@ -63,7 +63,7 @@ static struct list requests = LIST_INIT(requests); /* struct waiting */
 
 static struct held *held_of(const struct list *item)
 {
-    return container_of(item, struct held, in_node);
+    return container_of(item, struct held, in_inode);
 }
 
 static bool is_postponed(err_t err)
@@ -125,9 +125,9 @@ static const struct vfs_lock *local_conflict(const struct locks *l, const struct
 
 static struct held *held_through(const struct opened *file, bool must_be_lost)
 {
-    if (!file->node->locks)
+    if (!file->inode->locks)
         return NULL;
-    list_for_each(item, &file->node->locks->held)
+    list_for_each(item, &file->inode->locks->held)
     {
         struct held *h = held_of(item);
         if (h->lock.file == file->id && (h->is_lost || !must_be_lost))
@@ -138,13 +138,13 @@ static struct held *held_through(const struct opened *file, bool must_be_lost)
 
 static struct claim claim_of(const struct locks *l, const struct held *h)
 {
-    return (struct claim){l->node, h->who, h->lock.first, h->lock.last, h->lock.type, l->term, payer_of(l)};
+    return (struct claim){l->inode, h->who, h->lock.first, h->lock.last, h->lock.type, l->term, payer_of(l)};
 }
 
 /* A range that begins at `first` and ends at `last` or before, and in which the cover is of one type. */
 static struct claim cover_from(const struct locks *l, uint64_t first, uint64_t last)
 {
-    struct claim cover = {l->node, l->who, first, last, FILE_UNLOCKED, l->term, payer_of(l)};
+    struct claim cover = {l->inode, l->who, first, last, FILE_UNLOCKED, l->term, payer_of(l)};
     uint64_t covered_last = first;
     list_for_each(item, &l->held)
     {
@@ -184,7 +184,7 @@ static void record(struct locks *l, struct held *wanted, struct held *spare)
             ASSERT(spare);
             *spare = *h;
             spare->lock = parts[1];
-            list_insert_before(item, &spare->in_node);
+            list_insert_before(item, &spare->in_inode);
             spare = NULL;
         } else if (!count) {
             list_remove(item);
@@ -195,10 +195,10 @@ static void record(struct locks *l, struct held *wanted, struct held *spare)
     if (wanted->lock.type == FILE_UNLOCKED)
         free(wanted);
     else
-        list_append(&l->held, &wanted->in_node);
+        list_append(&l->held, &wanted->in_inode);
 }
 
-/* ---- the arbiter. All of these need the gate. ---- */
+/* ---- the arbiter. All of these need the mutex. ---- */
 
 static bool is_confirmed(const struct locks *l)
 {
@@ -209,14 +209,14 @@ static void lose(struct locks *l, struct held *h)
 {
     h->is_lost = true;
     unsettle(l, h->lock.first, h->lock.last);
-    writes_fence(l->node);
+    writes_fence(l->inode);
     host_warn("a lock is lost; reads and writes of its holder now fail");
 }
 
 static err_t confirm(struct locks *l)
 {
     const uint64_t term = l->arbiter->term();
-    ASSERT(l->gate.is_closed);
+    ASSERT(l->mutex.is_locked);
     if (!term)
         return E_BUSY;
     if (l->term == term)
@@ -233,7 +233,7 @@ static err_t confirm(struct locks *l)
             lose(l, h);
     }
     l->term = term;
-    pthread_cond_broadcast(&l->node->progress);
+    pthread_cond_broadcast(&l->inode->progress);
     return E_OK;
 }
 
@@ -282,7 +282,7 @@ static void write_note(struct locks *l)
     l->may_be_noted = true;
     client_will_block();
     client_leave();
-    const bool is_noted = host_note_locked(l->node->handle, l->node->handle_bytes, &payer);
+    const bool is_noted = host_note_locked(l->inode->handle, l->inode->handle_bytes, &payer);
     client_enter();
     l->is_noted = is_noted;
     if (!is_noted)
@@ -294,7 +294,7 @@ static void drop_note(struct locks *l)
     l->is_noted = false;
     client_will_block();
     client_leave();
-    const bool is_dropped = host_drop_note(l->node->handle, l->node->handle_bytes);
+    const bool is_dropped = host_drop_note(l->inode->handle, l->inode->handle_bytes);
     client_enter();
     l->may_be_noted = !is_dropped;
 }
@@ -312,23 +312,23 @@ static void leave(struct locks *l)
         return;
     if (l->account)
         l->account->payer.files--;
-    l->node->locks = NULL;
-    node_release(l->node);
+    l->inode->locks = NULL;
+    inode_release(l->inode);
     list_remove(&l->in_all);
-    pthread_cond_destroy(&l->gate.opened);
+    pthread_cond_destroy(&l->mutex.unlocked);
     free(l);
 }
 
-/* Blocks. `act` runs with the gate, for each file that `is_due`. */
+/* Blocks. `act` runs with the mutex, for each file that `is_due`. */
 static void look_after(bool (*is_due)(const struct locks *), void (*act)(struct locks *))
 {
     for (struct list *item = locked.next; item != &locked;) {
         struct locks *l = container_of(item, struct locks, in_all);
         l->visitors++;
-        if (is_due(l) && !gate_enter(&l->gate)) {
+        if (is_due(l) && !mutex_lock(&l->mutex)) {
             if (is_due(l))
                 act(l);
-            gate_leave(&l->gate);
+            mutex_unlock(&l->mutex);
         }
         item = item->next;
         leave(l);
@@ -360,7 +360,7 @@ static bool any_file_has_claims(void)
 static void keeping_thread(void *unused)
 {
     client_enter();
-    for (uint64_t checked_ns = 0;; (void)client_pause(&never, SECOND)) {
+    for (uint64_t checked_ns = 0;; (void)client_pause(&never, NS_PER_S)) {
         if (any_file_has_claims() && (!the_mount.arbiter->term() || host_now() - checked_ns >= CHECK_NS)) {
             the_mount.arbiter->contact();
             checked_ns = host_now();
@@ -388,7 +388,7 @@ static bool has_old_note(const struct locks *l)
 static void noting_thread(void *unused)
 {
     client_enter();
-    for (;; (void)client_pause(&never, SECOND)) {
+    for (;; (void)client_pause(&never, NS_PER_S)) {
         look_after(lacks_note, write_note);
         look_after(has_old_note, drop_note);
     }
@@ -399,24 +399,24 @@ void locks_end(void)
     look_after(has_needless_note, drop_note);
 }
 
-static err_t visit(struct node *node)
+static err_t visit(struct inode *inode)
 {
     static bool has_keeper, has_noter;
-    if (node->attributes.type != NF3REG && !node_is_directory(node))
+    if (inode->attributes.type != NF3REG && !inode_is_directory(inode))
         return E_FULL;
     has_keeper = has_keeper || host_start_thread(keeping_thread, NULL);
     has_noter = has_noter || !the_mount.arbiter->clear_way || host_start_thread(noting_thread, NULL);
     if (!has_keeper || !has_noter)
         return E_FULL;
-    struct locks *l = node->locks;
+    struct locks *l = inode->locks;
     if (!l) {
-        l = node->locks = malloc(sizeof *l);
+        l = inode->locks = malloc(sizeof *l);
         if (!l)
             return E_FULL;
-        *l = (struct locks){.node = node_hold(node),
-                            .arbiter = node_is_directory(node) ? &no_arbiter : the_mount.arbiter};
+        *l = (struct locks){.inode = inode_hold(inode),
+                            .arbiter = inode_is_directory(inode) ? &no_arbiter : the_mount.arbiter};
         list_init(&l->held);
-        gate_init(&l->gate);
+        mutex_init(&l->mutex);
         list_append(&locked, &l->in_all);
     }
     l->visitors++;
@@ -426,7 +426,7 @@ static err_t visit(struct node *node)
 
 /* ---- requests ---- */
 
-/* With the gate. */
+/* With the mutex. */
 static err_t change(struct locks *l, const struct held *wanted)
 {
     struct held *copy = malloc(sizeof *copy), *spare = malloc(sizeof *spare);
@@ -441,13 +441,13 @@ static err_t change(struct locks *l, const struct held *wanted)
     } else {
         *copy = *wanted;
         record(l, copy, spare);
-        pthread_cond_broadcast(&l->node->progress);
+        pthread_cond_broadcast(&l->inode->progress);
     }
     settle(l);
     return err;
 }
 
-/* With the gate. A lock of a file that is being closed must not be in the way. */
+/* With the mutex. A lock of a file that is being closed must not be in the way. */
 static err_t prepare(struct locks *l)
 {
     if (l->closers)
@@ -455,7 +455,7 @@ static err_t prepare(struct locks *l)
     return confirm(l);
 }
 
-/* With the gate. *is_remote_out: the conflict is with another client. */
+/* With the mutex. *is_remote_out: the conflict is with another client. */
 static err_t acquire(struct locks *l, const struct opened *file, const struct held *wanted, bool *is_remote_out)
 {
     *is_remote_out = false;
@@ -466,27 +466,27 @@ static err_t acquire(struct locks *l, const struct opened *file, const struct he
     write_note(l);
     *is_remote_out = true;
     TRY(change(l, wanted));
-    node_distrust(l->node);
+    inode_distrust(l->inode);
     return E_OK;
 }
 
 static err_t acquire_once(const struct opened *file, const struct held *wanted, bool waits, bool may_be_left)
 {
-    struct locks *l = file->node->locks;
+    struct locks *l = file->inode->locks;
     for (;;) {
         bool is_remote;
         TRY(l->arbiter->await(waits));
         if (!list_empty(&l->held) && !is_confirmed(l)) {
-            TRY(gate_enter(&l->gate));
+            TRY(mutex_lock(&l->mutex));
             const err_t err = confirm(l);
-            gate_leave(&l->gate);
+            mutex_unlock(&l->mutex);
             TRY(err);
         }
         if (!local_conflict(l, &wanted->lock))
-            TRY(writes_flush(l->node));
-        TRY(gate_enter(&l->gate));
+            TRY(writes_flush(l->inode));
+        TRY(mutex_lock(&l->mutex));
         const err_t err = acquire(l, file, wanted, &is_remote);
-        gate_leave(&l->gate);
+        mutex_unlock(&l->mutex);
         const struct claim claim = claim_of(l, wanted);
         if (err != E_AGAIN || !is_remote || !may_be_left || !l->arbiter->clear_way ||
             !l->arbiter->clear_way(&claim, file->user))
@@ -508,22 +508,22 @@ static const struct vfs_lock *blocker_of(const struct vfs_lock *owner)
 
 static err_t acquire_or_wait(const struct opened *file, const struct held *wanted, bool waits, struct waiting *w)
 {
-    for (uint64_t pause = FIRST_PAUSE_NS;; pause = smaller(2 * pause, SECOND)) {
-        const err_t err = acquire_once(file, wanted, waits, !waits || pause == FIRST_PAUSE_NS || pause == SECOND);
+    for (uint64_t pause = FIRST_PAUSE_NS;; pause = smaller(2 * pause, NS_PER_S)) {
+        const err_t err = acquire_once(file, wanted, waits, !waits || pause == FIRST_PAUSE_NS || pause == NS_PER_S);
         if (!is_postponed(err) && (err != E_AGAIN || !waits))
             return err;
         if (err == E_AGAIN &&
-            vfs_lock_would_deadlock(&wanted->lock, local_conflict(file->node->locks, &wanted->lock), blocker_of))
+            vfs_lock_would_deadlock(&wanted->lock, local_conflict(file->inode->locks, &wanted->lock), blocker_of))
             return E_DEADLOCK;
         if (err == E_AGAIN && !w->account)
             TRY(account_begin_wait(file->user, &w->account));
-        TRY(client_pause(&file->node->progress, pause));
+        TRY(client_pause(&file->inode->progress, pause));
     }
 }
 
 static err_t request(const struct opened *file, const struct held *wanted, bool waits)
 {
-    struct waiting w = {.locks = file->node->locks, .wanted = &wanted->lock};
+    struct waiting w = {.locks = file->inode->locks, .wanted = &wanted->lock};
     list_init(&w.in_all);
     if (waits)
         list_append(&requests, &w.in_all);
@@ -536,10 +536,10 @@ static err_t request(const struct opened *file, const struct held *wanted, bool 
 
 static err_t release(struct locks *l, const struct held *wanted)
 {
-    TRY(writes_flush(l->node));
-    TRY(gate_enter(&l->gate));
+    TRY(writes_flush(l->inode));
+    TRY(mutex_lock(&l->mutex));
     const err_t err = change(l, wanted);
-    gate_leave(&l->gate);
+    mutex_unlock(&l->mutex);
     return err;
 }
 
@@ -555,21 +555,21 @@ static struct held held_for(const struct opened *file, struct vfs_lock lock)
 err_t locks_set(struct opened *file, struct vfs_lock lock, bool waits)
 {
     const struct held wanted = held_for(file, lock);
-    struct node *node = file->node;
-    if (lock.type == FILE_UNLOCKED && (!node->locks || !owner_holds_part(node->locks, &wanted.lock)))
+    struct inode *inode = file->inode;
+    if (lock.type == FILE_UNLOCKED && (!inode->locks || !owner_holds_part(inode->locks, &wanted.lock)))
         return E_OK;
-    TRY(visit(node));
-    host_withdraw(node);
+    TRY(visit(inode));
+    host_withdraw(inode);
     err_t err;
     if (lock.type == FILE_UNLOCKED)
-        err = release(node->locks, &wanted);
+        err = release(inode->locks, &wanted);
     else
         err = request(file, &wanted, waits);
-    leave(node->locks);
+    leave(inode->locks);
     return err;
 }
 
-/* With the gate. */
+/* With the mutex. */
 static err_t find_conflict(struct locks *l, const struct held *wanted, struct vfs_lock *conflict_out)
 {
     TRY(prepare(l));
@@ -585,43 +585,43 @@ static err_t test(struct locks *l, const struct held *wanted, struct vfs_lock *c
 {
     for (;;) {
         TRY(l->arbiter->await(false));
-        TRY(gate_enter(&l->gate));
+        TRY(mutex_lock(&l->mutex));
         const err_t err = find_conflict(l, wanted, conflict_out);
-        gate_leave(&l->gate);
+        mutex_unlock(&l->mutex);
         if (!is_postponed(err))
             return err;
-        TRY(client_pause(&l->node->progress, SECOND));
+        TRY(client_pause(&l->inode->progress, NS_PER_S));
     }
 }
 
 err_t locks_test(struct opened *file, struct vfs_lock *lock)
 {
     const struct held wanted = held_for(file, *lock);
-    TRY(visit(file->node));
-    const err_t err = test(file->node->locks, &wanted, lock);
-    leave(file->node->locks);
+    TRY(visit(file->inode));
+    const err_t err = test(file->inode->locks, &wanted, lock);
+    leave(file->inode->locks);
     return err;
 }
 
 void locks_close(struct opened *file)
 {
-    struct locks *l = file->node->locks;
+    struct locks *l = file->inode->locks;
     if (!held_through(file, false))
         return;
     l->visitors++;
     l->closers++;
-    (void)writes_flush(l->node);
-    (void)gate_enter(&l->gate);
+    (void)writes_flush(l->inode);
+    (void)mutex_lock(&l->mutex);
     for (struct held *h = held_through(file, false); h; h = held_through(file, false)) {
         unsettle(l, h->lock.first, h->lock.last);
-        list_remove(&h->in_node);
+        list_remove(&h->in_inode);
         free(h);
     }
     l->closers--;
     l->used_ns = host_now();
-    pthread_cond_broadcast(&l->node->progress);
+    pthread_cond_broadcast(&l->inode->progress);
     settle(l);
-    gate_leave(&l->gate);
+    mutex_unlock(&l->mutex);
     leave(l);
 }
 
@@ -637,29 +637,29 @@ bool locks_are_lost(const struct opened *file)
     return held_through(file, true) != NULL;
 }
 
-bool locks_are_in_doubt(const struct node *node)
+bool locks_are_in_doubt(const struct inode *inode)
 {
-    return node->locks && !list_empty(&node->locks->held) && !is_confirmed(node->locks);
+    return inode->locks && !list_empty(&inode->locks->held) && !is_confirmed(inode->locks);
 }
 
 /* A lock manager that is gone may be about to return, so a holder waits even then. */
 static err_t await_confirmation(struct locks *l)
 {
-    while (locks_are_in_doubt(l->node)) {
+    while (locks_are_in_doubt(l->inode)) {
         if (l->arbiter->await(true) == E_INTERRUPTED)
             return E_INTERRUPTED;
-        TRY(gate_enter(&l->gate));
+        TRY(mutex_lock(&l->mutex));
         const err_t err = confirm(l);
-        gate_leave(&l->gate);
+        mutex_unlock(&l->mutex);
         if (err)
-            TRY(client_pause(&l->node->progress, SECOND));
+            TRY(client_pause(&l->inode->progress, NS_PER_S));
     }
     return E_OK;
 }
 
 err_t locks_check(const struct opened *file)
 {
-    struct locks *l = file->node->locks;
+    struct locks *l = file->inode->locks;
     if (!held_through(file, false))
         return E_OK;
     l->visitors++;
@@ -677,18 +677,18 @@ static err_t visit_handle(const nfs_fh3 *handle, const struct identity *who, str
     const struct call_text text = {.procedure = &nfs_GETATTR, .arguments = &(GETATTR3args){*handle}, .who = who};
     TRY(rpc_call(&the_mount.link, &text, &call, &result));
     TRY(error_of_status(result.status));
-    struct node *node = node_find(handle, &result.GETATTR3res_u.resok.obj_attributes, call->number);
-    if (!node)
+    struct inode *inode = inode_find(handle, &result.GETATTR3res_u.resok.obj_attributes, call->number);
+    if (!inode)
         return E_NO_MEMORY;
-    const err_t err = visit(node);
-    *locks_out = node->locks;
-    node_release(node);
+    const err_t err = visit(inode);
+    *locks_out = inode->locks;
+    inode_release(inode);
     return err;
 }
 
 static err_t settle_whole(struct locks *l, const struct identity *who, uint32_t user)
 {
-    TRY(gate_enter(&l->gate));
+    TRY(mutex_lock(&l->mutex));
     err_t err = E_OK;
     if (!has_claims(l))
         err = assign(l, who, user);
@@ -697,7 +697,7 @@ static err_t settle_whole(struct locks *l, const struct identity *who, uint32_t 
         l->may_be_noted = true;
         settle(l);
     }
-    gate_leave(&l->gate);
+    mutex_unlock(&l->mutex);
     return err ? E_NO_MEMORY : E_OK;
 }
 
@@ -714,7 +714,7 @@ static err_t release_unless_held(struct locks *l, const struct identity *who, ui
 {
     TRY(lock_manager.await(false));
     if (owner != the_mount.lock_id)
-        return lock_manager_release(&(struct claim){.node = l->node, .who = who}, owner);
+        return lock_manager_release(&(struct claim){.inode = l->inode, .who = who}, owner);
     if (!list_empty(&l->held))
         return E_BUSY;
     return settle_whole(l, who, user);

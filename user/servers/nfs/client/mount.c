@@ -9,7 +9,7 @@
 #include "host.h"
 #include "names.h"
 
-#define RETRY_NS      SECOND
+#define RETRY_NS      NS_PER_S
 #define LISTING_BYTES (64u << 10)
 
 struct mount the_mount;
@@ -72,7 +72,7 @@ static err_t ask(struct attempt *a, const struct procedure *procedure, void *arg
     return E_OK;
 }
 
-/* Without the mutex. */
+/* Without the global mutex. */
 static err_t ask_server(struct attempt *a)
 {
     mountres3 mounted;
@@ -107,7 +107,7 @@ static uint32_t transfer_bytes(uint32_t most)
 static err_t adopt(struct attempt *a)
 {
     const FSINFO3resok *limits = &a->limits.FSINFO3res_u.resok;
-    struct node *root = node_find(&a->root, &a->attributes.GETATTR3res_u.resok.obj_attributes, rpc_next_number);
+    struct inode *root = inode_find(&a->root, &a->attributes.GETATTR3res_u.resok.obj_attributes, rpc_next_number);
     if (!root) {
         snprintf(a->reason, sizeof a->reason, "out of memory");
         return E_NO_MEMORY;
@@ -118,7 +118,7 @@ static err_t adopt(struct attempt *a)
         the_mount.listing_bytes = (uint32_t)smaller(the_mount.read_bytes, LISTING_BYTES);
         the_mount.file_bytes_max = limits->maxfilesize ? smaller(limits->maxfilesize, INT64_MAX) : INT64_MAX;
     }
-    node_release(the_mount.root);
+    inode_release(the_mount.root);
     the_mount.root = root;
     return E_OK;
 }
@@ -162,7 +162,7 @@ bool mount_start(void)
 {
     the_mount.link = (struct link){.program = &nfs_program, .changed = on_link_changed};
     wanted_attempts = 1;
-    return nodes_start() && names_start() && host_start_thread(mounting_thread, NULL);
+    return inodes_start() && names_start() && host_start_thread(mounting_thread, NULL);
 }
 
 static bool is_mounted(void)
@@ -194,9 +194,9 @@ void mount_probe(void)
 {
     err_t err = E_STALE;
     if (is_mounted()) {
-        struct node *root = node_hold(the_mount.root);
-        err = node_fetch_attributes(root, &root_identity);
-        node_release(root);
+        struct inode *root = inode_hold(the_mount.root);
+        err = inode_fetch_attributes(root, &root_identity);
+        inode_release(root);
     }
     if (!err)
         host_report(NET_MOUNT_UP, "");

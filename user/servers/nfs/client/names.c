@@ -4,7 +4,7 @@
  * 2. The directory's attributes must be under 0.1 s old. Otherwise a job could write into a directory that another node
  *    has just moved away, or miss a file that was just made.
  * 3. An entry also ends by its own age, since a change may leave a directory's times as they were.
- * 4. Entries hold their nodes, so the least recently used ones limit the number of nodes too. */
+ * 4. Entries hold their inodes, so the least recently used ones limit the number of inodes too. */
 #include "names.h"
 
 #include <base/crc32c.h>
@@ -13,13 +13,13 @@
 
 #include "host.h"
 
-#define MISSING_AGE_NS (30 * SECOND)
-#define PRESENT_AGE_NS (300 * SECOND)
+#define MISSING_AGE_NS (30 * NS_PER_S)
+#define PRESENT_AGE_NS (300 * NS_PER_S)
 
 struct entry {
     struct hash_link by_name;
     struct list by_use;
-    struct node *directory, *node; /* a missing name has no node */
+    struct inode *directory, *inode; /* a missing name has no inode */
     uint64_t version, noted_ns;
     char name[];
 };
@@ -34,12 +34,12 @@ bool names_start(void)
     return entries.buckets != NULL;
 }
 
-static uint64_t hash_of(const struct node *directory, const char *name)
+static uint64_t hash_of(const struct inode *directory, const char *name)
 {
     return crc32c(crc32c(0, &directory, sizeof directory), name, strlen(name));
 }
 
-static struct entry *find(const struct node *directory, const char *name)
+static struct entry *find(const struct inode *directory, const char *name)
 {
     for (struct hash_link *link = hash_find(&entries, hash_of(directory, name)); link; link = hash_find_next(link)) {
         struct entry *e = container_of(link, struct entry, by_name);
@@ -49,12 +49,12 @@ static struct entry *find(const struct node *directory, const char *name)
     return NULL;
 }
 
-static struct entry *find_valid(const struct node *directory, const char *name)
+static struct entry *find_valid(const struct inode *directory, const char *name)
 {
     struct entry *e = find(directory, name);
-    if (!e || e->version != directory->version || (e->node && (e->node->is_stale || e->node->is_removed)))
+    if (!e || e->version != directory->version || (e->inode && (e->inode->is_stale || e->inode->is_removed)))
         return NULL;
-    const uint64_t most_ns = e->node ? PRESENT_AGE_NS : MISSING_AGE_NS;
+    const uint64_t most_ns = e->inode ? PRESENT_AGE_NS : MISSING_AGE_NS;
     return host_now() - e->noted_ns < most_ns ? e : NULL;
 }
 
@@ -62,12 +62,12 @@ static void drop(struct entry *e)
 {
     hash_remove(&entries, &e->by_name);
     list_remove(&e->by_use);
-    node_release(e->node);
-    node_release(e->directory);
+    inode_release(e->inode);
+    inode_release(e->directory);
     free(e);
 }
 
-void names_forget(struct node *directory, const char *name)
+void names_forget(struct inode *directory, const char *name)
 {
     struct entry *e = find(directory, name);
     if (!e)
@@ -76,17 +76,17 @@ void names_forget(struct node *directory, const char *name)
     drop(e);
 }
 
-enum known_name names_peek(const struct node *directory, const char *name)
+enum known_name names_peek(const struct inode *directory, const char *name)
 {
     const struct entry *e = find_valid(directory, name);
     if (!e)
         return NAME_UNKNOWN;
-    return e->node ? NAME_PRESENT : NAME_MISSING;
+    return e->inode ? NAME_PRESENT : NAME_MISSING;
 }
 
-/* ---- where a node is ---- */
+/* ---- where an inode is ---- */
 
-bool names_is_below(const struct node *inner, const struct node *outer)
+bool names_is_below(const struct inode *inner, const struct inode *outer)
 {
     while (inner && inner != outer)
         inner = inner->parent;
@@ -94,34 +94,34 @@ bool names_is_below(const struct node *inner, const struct node *outer)
 }
 
 /* Renames by other clients can make a directory seem to lie below itself. Its old place then stays. */
-void names_place(struct node *node, struct node *directory, const char *name)
+void names_place(struct inode *inode, struct inode *directory, const char *name)
 {
-    if ((node->parent == directory && !strcmp(node->name, name)) || names_is_below(directory, node) ||
-        node == the_mount.root)
+    if ((inode->parent == directory && !strcmp(inode->name, name)) || names_is_below(directory, inode) ||
+        inode == the_mount.root)
         return;
     char *copy = strdup(name);
     if (!copy)
         return;
-    struct node *old_parent = node->parent;
+    struct inode *old_parent = inode->parent;
     if (old_parent) /* the new one may have a watch */
-        host_withdraw(node);
-    free(node->name);
-    node->name = copy;
-    node->parent = node_hold(directory);
-    node_release(old_parent);
+        host_withdraw(inode);
+    free(inode->name);
+    inode->name = copy;
+    inode->parent = inode_hold(directory);
+    inode_release(old_parent);
 }
 
-err_t names_append_path(const struct node *node, char *path, size_t capacity)
+err_t names_append_path(const struct inode *inode, char *path, size_t capacity)
 {
     size_t end = strlen(path);
-    if (node->is_removed || node->orphan)
+    if (inode->is_removed || inode->orphan)
         return E_NO_ENTRY;
-    for (const struct node *n = node; n->parent; n = n->parent)
+    for (const struct inode *n = inode; n->parent; n = n->parent)
         end += 1 + strlen(n->name);
     if (end >= capacity)
         return E_TOO_LONG;
     path[end] = 0;
-    for (const struct node *n = node; n->parent; n = n->parent) {
+    for (const struct inode *n = inode; n->parent; n = n->parent) {
         const size_t bytes = strlen(n->name);
         end -= bytes;
         memcpy(path + end, n->name, bytes);
@@ -130,21 +130,21 @@ err_t names_append_path(const struct node *node, char *path, size_t capacity)
     return E_OK;
 }
 
-void names_note(struct node *directory, const char *name, struct node *node, uint64_t changes)
+void names_note(struct inode *directory, const char *name, struct inode *inode, uint64_t changes)
 {
     const size_t bytes = strlen(name) + 1;
     struct entry *old = find(directory, name);
-    if (old && old->node != node)
+    if (old && old->inode != inode)
         host_withdraw(directory);
     if (old)
         drop(old);
-    if (node && (directory->changes == changes || !node->parent))
-        names_place(node, directory, name);
+    if (inode && (directory->changes == changes || !inode->parent))
+        names_place(inode, directory, name);
     struct entry *e = directory->changes == changes ? malloc(sizeof *e + bytes) : NULL;
     if (!e)
         return;
-    *e = (struct entry){.directory = node_hold(directory),
-                        .node = node ? node_hold(node) : NULL,
+    *e = (struct entry){.directory = inode_hold(directory),
+                        .inode = inode ? inode_hold(inode) : NULL,
                         .version = directory->version,
                         .noted_ns = host_now()};
     memcpy(e->name, name, bytes);
@@ -157,7 +157,7 @@ void names_note(struct node *directory, const char *name, struct node *node, uin
 
 /* ---- looking up ---- */
 
-err_t names_ask_server(struct node *directory, const char *name, const struct identity *who, struct node **node_out)
+err_t names_ask_server(struct inode *directory, const char *name, const struct identity *who, struct inode **inode_out)
 {
     SCOPED_CALL call = NULL;
     SCOPED_CALL second = NULL;
@@ -165,45 +165,45 @@ err_t names_ask_server(struct node *directory, const char *name, const struct id
     GETATTR3res described;
     const uint64_t changes = directory->changes;
     const err_t err =
-        node_call(directory, who, &nfs_LOOKUP, &(LOOKUP3args){{handle_of(directory), (char *)name}}, &call, &result);
+        inode_call(directory, who, &nfs_LOOKUP, &(LOOKUP3args){{handle_of(directory), (char *)name}}, &call, &result);
     if (err == E_NO_ENTRY) {
-        node_observe(directory, &result.LOOKUP3res_u.resfail.dir_attributes, call);
+        inode_observe(directory, &result.LOOKUP3res_u.resfail.dir_attributes, call);
         names_note(directory, name, NULL, changes);
     }
     TRY(err);
     const LOOKUP3resok *ok = &result.LOOKUP3res_u.resok;
     const fattr3 *attributes = &ok->obj_attributes.post_op_attr_u.attributes;
-    node_observe(directory, &ok->dir_attributes, call);
+    inode_observe(directory, &ok->dir_attributes, call);
     const uint64_t version = directory->version;
     if (ok->obj_attributes.attributes_follow != TRUE) {
-        const struct call_text text = node_call_text(directory, who, &nfs_GETATTR, &(GETATTR3args){ok->object});
+        const struct call_text text = inode_call_text(directory, who, &nfs_GETATTR, &(GETATTR3args){ok->object});
         TRY(rpc_call(&the_mount.link, &text, &second, &described));
         TRY(error_of_status(described.status));
         attributes = &described.GETATTR3res_u.resok.obj_attributes;
     }
-    *node_out = node_find(&ok->object, attributes, call->number);
-    if (!*node_out)
+    *inode_out = inode_find(&ok->object, attributes, call->number);
+    if (!*inode_out)
         return E_NO_MEMORY;
-    names_note(directory, name, *node_out, version == directory->version ? changes : UINT64_MAX);
+    names_note(directory, name, *inode_out, version == directory->version ? changes : UINT64_MAX);
     return E_OK;
 }
 
-err_t names_look_up(struct node *directory, const char *name, const struct identity *who, struct node **node_out)
+err_t names_look_up(struct inode *directory, const char *name, const struct identity *who, struct inode **inode_out)
 {
     if (find_valid(directory, name) && host_now() - directory->heard_ns >= NAMES_TRUST_NS)
-        TRY(node_fetch_attributes(directory, who));
+        TRY(inode_fetch_attributes(directory, who));
     struct entry *e = find_valid(directory, name);
     if (e) {
-        TRY(node_permits(directory, who, ACCESS3_LOOKUP));
-        TRY(node_refresh(directory, who));
+        TRY(inode_permits(directory, who, ACCESS3_LOOKUP));
+        TRY(inode_refresh(directory, who));
         e = find_valid(directory, name);
     }
     if (!e)
-        return names_ask_server(directory, name, who, node_out);
+        return names_ask_server(directory, name, who, inode_out);
     list_remove(&e->by_use);
     list_append(&by_use, &e->by_use);
-    if (!e->node)
+    if (!e->inode)
         return E_NO_ENTRY;
-    *node_out = node_hold(e->node);
+    *inode_out = inode_hold(e->inode);
     return E_OK;
 }

@@ -15,7 +15,7 @@ static struct list closing = LIST_INIT(closing);
 static pthread_cond_t has_closed = PTHREAD_COND_INITIALIZER;
 
 /* An error that nobody was told of goes to the next opener, as on Linux. A write does not fail for it. */
-struct opened *opened_create(struct node *node, const struct client *client, uint32_t flags)
+struct opened *opened_create(struct inode *inode, const struct client *client, uint32_t flags)
 {
     static uint64_t last_id;
     struct opened *o = malloc(sizeof *o);
@@ -23,18 +23,18 @@ struct opened *opened_create(struct node *node, const struct client *client, uin
         return NULL;
     *o = (struct opened){.id = ++last_id,
                          .references = 1,
-                         .node = node,
+                         .inode = inode,
                          .who = client->who,
                          .user = client->user,
                          .flags = flags,
-                         .errors_at_write = node->write_errors,
-                         .errors_at_sync = flags & OPEN_TRUNCATE ? node->write_errors : node->reported_errors};
-    gate_init(&o->gate);
+                         .errors_at_write = inode->write_errors,
+                         .errors_at_sync = flags & OPEN_TRUNCATE ? inode->write_errors : inode->reported_errors};
+    mutex_init(&o->mutex);
     list_init(&o->in_batch);
-    node_use(node);
+    inode_use(inode);
     if (flags & OPEN_WRITE) {
-        node->writers++;
-        host_withdraw(node);
+        inode->writers++;
+        host_withdraw(inode);
     }
     hash_insert(&files, &o->by_id, o->id);
     return o;
@@ -57,25 +57,25 @@ void opened_release(struct opened *o)
     hash_remove(&files, &o->by_id);
     list_append(&closing, &o->in_closing);
     locks_close(o);
-    if (o->task || (o->flags & OPEN_WRITE && o->node->storer))
-        (void)writes_flush(o->node);
+    if (o->task || (o->flags & OPEN_WRITE && o->inode->storer))
+        (void)writes_flush(o->inode);
     list_remove(&o->in_closing);
     if (o->task)
         pthread_cond_broadcast(&has_closed);
     if (o->flags & OPEN_WRITE) {
-        appends_hurry(o->node);
-        writes_hurry(o->node);
-        o->node->writers--;
+        appends_hurry(o->inode);
+        writes_hurry(o->inode);
+        o->inode->writers--;
     }
     list_remove(&o->in_batch);
     client_work_for(caller);
     if (!(o->flags & OPEN_NAME_ONLY))
-        events_of_use(o->node, vfs_mask_of_close(o->flags));
-    if (o->node->is_removed && o->node->uses == 1)
-        events_of_end(o->node);
+        events_of_use(o->inode, vfs_mask_of_close(o->flags));
+    if (o->inode->is_removed && o->inode->uses == 1)
+        events_of_end(o->inode);
     listing_clear(&o->listing);
-    pthread_cond_destroy(&o->gate.opened);
-    node_end_use(o->node);
+    pthread_cond_destroy(&o->mutex.unlocked);
+    inode_end_use(o->inode);
     free(o);
 }
 
@@ -101,15 +101,15 @@ void opened_end_all(void)
         o->references++; /* a request may still use it, so it is never freed */
         hash_remove(&files, link);
         locks_close(o);
-        node_hold(o->node);
-        node_end_use(o->node);
+        inode_hold(o->inode);
+        inode_end_use(o->inode);
     }
     (void)orphans_remove_unused(NULL);
 }
 
 static err_t check_use(const struct opened *o, uint32_t needed)
 {
-    if (node_is_directory(o->node))
+    if (inode_is_directory(o->inode))
         return E_IS_DIRECTORY;
     if (!(o->flags & needed))
         return E_ACCESS;
@@ -125,13 +125,13 @@ static err_t transfer_error(err_t err)
 static err_t read_at(struct opened *o, uint64_t offset, void *to, uint32_t bytes, uint32_t *count_out)
 {
     if (o->flags & OPEN_DIRECT) {
-        node_distrust(o->node);
+        inode_distrust(o->inode);
         o->reader.next = UINT64_MAX;
     }
-    TRY(node_refresh(o->node, o->who));
-    const err_t err = reads_copy(o->node, o->who, &o->reader, offset, to, bytes, count_out);
+    TRY(inode_refresh(o->inode, o->who));
+    const err_t err = reads_copy(o->inode, o->who, &o->reader, offset, to, bytes, count_out);
     if (*count_out)
-        events_of_use(o->node, IN_ACCESS);
+        events_of_use(o->inode, IN_ACCESS);
     return err;
 }
 
@@ -139,22 +139,22 @@ err_t opened_read(struct opened *o, uint64_t offset, void *to, uint32_t bytes, u
 {
     *count_out = 0;
     TRY(check_use(o, OPEN_READ));
-    TRY(appends_settle(o->node));
+    TRY(appends_settle(o->inode));
     if (offset != FILE_OFFSET_OWN)
         return transfer_error(read_at(o, offset, to, bytes, count_out));
-    TRY(gate_enter(&o->gate));
+    TRY(mutex_lock(&o->mutex));
     const err_t err = read_at(o, o->position, to, bytes, count_out);
     o->position += *count_out;
-    gate_leave(&o->gate);
+    mutex_unlock(&o->mutex);
     return transfer_error(err);
 }
 
-static err_t take_error(struct node *node, uint32_t *reported)
+static err_t take_error(struct inode *inode, uint32_t *reported)
 {
-    if (*reported == node->write_errors)
+    if (*reported == inode->write_errors)
         return E_OK;
-    *reported = node->reported_errors = node->write_errors;
-    return node->write_error;
+    *reported = inode->reported_errors = inode->write_errors;
+    return inode->write_error;
 }
 
 /* A shared mapping must show the bytes at once. */
@@ -163,31 +163,32 @@ static err_t append(struct opened *o, const void *from, uint32_t bytes, uint32_t
     TRY(appends_add(o, from, bytes));
     *count_out = bytes;
     if (bytes)
-        events_of_use(o->node, IN_MODIFY);
-    if (!(o->flags & OPEN_DIRECT) && !o->node->is_mapped)
+        events_of_use(o->inode, IN_MODIFY);
+    if (!(o->flags & OPEN_DIRECT) && !o->inode->is_mapped)
         return E_OK;
-    TRY(appends_settle(o->node));
-    return take_error(o->node, &o->errors_at_write);
+    TRY(appends_settle(o->inode));
+    return take_error(o->inode, &o->errors_at_write);
 }
 
-/* With the node's gate. */
+/* With the inode's mutex. */
 static err_t write_at(struct opened *o, uint64_t offset, const void *from, uint32_t bytes, uint32_t *count_out)
 {
-    struct node *node = o->node;
+    struct inode *inode = o->inode;
     const bool is_own = offset == FILE_OFFSET_OWN;
     if (is_own)
         offset = o->position;
     if (offset >= the_mount.file_bytes_max)
         return E_TOO_BIG;
-    TRY(writes_add(node, o->who, offset, from, (uint32_t)smaller(bytes, the_mount.file_bytes_max - offset), count_out));
+    TRY(writes_add(inode, o->who, offset, from, (uint32_t)smaller(bytes, the_mount.file_bytes_max - offset),
+                   count_out));
     if (is_own)
         o->position = offset + *count_out;
     if (*count_out)
-        events_of_use(node, IN_MODIFY);
+        events_of_use(inode, IN_MODIFY);
     if (o->flags & OPEN_DIRECT)
-        TRY(writes_commit(node));
+        TRY(writes_commit(inode));
     if (o->flags & OPEN_DIRECT)
-        return take_error(node, &o->errors_at_write);
+        return take_error(inode, &o->errors_at_write);
     return E_OK;
 }
 
@@ -195,13 +196,13 @@ err_t opened_write(struct opened *o, uint64_t offset, const void *from, uint32_t
 {
     *count_out = 0;
     TRY(check_use(o, OPEN_WRITE));
-    TRY(transfer_error(take_error(o->node, &o->errors_at_write)));
+    TRY(transfer_error(take_error(o->inode, &o->errors_at_write)));
     if (offset == FILE_OFFSET_OWN && o->flags & OPEN_APPEND)
         return transfer_error(append(o, from, bytes, count_out));
-    TRY(appends_settle(o->node));
-    TRY(gate_enter(&o->node->gate));
+    TRY(appends_settle(o->inode));
+    TRY(mutex_lock(&o->inode->mutex));
     const err_t err = write_at(o, offset, from, bytes, count_out);
-    gate_leave(&o->node->gate);
+    mutex_unlock(&o->inode->mutex);
     return transfer_error(err);
 }
 
@@ -212,10 +213,10 @@ err_t opened_seek(struct opened *o, int64_t offset, uint32_t whence, uint64_t *p
     if (whence > FROM_END)
         return E_INVALID;
     if (whence == FROM_END || !list_empty(&o->in_batch))
-        TRY(appends_settle(o->node));
+        TRY(appends_settle(o->inode));
     if (whence == FROM_END)
-        TRY(node_refresh(o->node, o->who));
-    const uint64_t bases[] = {0, o->position, o->node->bytes};
+        TRY(inode_refresh(o->inode, o->who));
+    const uint64_t bases[] = {0, o->position, o->inode->bytes};
     if (__builtin_add_overflow((int64_t)bases[whence], offset, &position) || position < 0)
         return E_RANGE;
     *position_out = o->position = (uint64_t)position;
@@ -227,16 +228,16 @@ err_t opened_truncate(struct opened *o, uint64_t bytes)
     TRY(check_use(o, OPEN_WRITE));
     if (bytes > the_mount.file_bytes_max)
         return E_TOO_BIG;
-    TRY(transfer_error(changes_set_attributes(o->node, o->who, &(sattr3){.size = {TRUE, {bytes}}})));
-    events_of_use(o->node, IN_MODIFY);
+    TRY(transfer_error(changes_set_attributes(o->inode, o->who, &(sattr3){.size = {TRUE, {bytes}}})));
+    events_of_use(o->inode, IN_MODIFY);
     return E_OK;
 }
 
 err_t opened_sync(struct opened *o)
 {
-    TRY(writes_flush(o->node));
-    o->errors_at_write = o->node->write_errors;
-    TRY(take_error(o->node, &o->errors_at_sync));
+    TRY(writes_flush(o->inode));
+    o->errors_at_write = o->inode->write_errors;
+    TRY(take_error(o->inode, &o->errors_at_sync));
     return locks_check(o);
 }
 
@@ -249,16 +250,16 @@ static bool has_only_primary_group(const struct client *client)
     return who->uid != SITE_NOBODY && !(who->group_count && host_shown_group(who->groups[0]) == client->user);
 }
 
-static bool inherits_group(const struct node *node)
+static bool inherits_group(const struct inode *inode)
 {
-    const struct node *directory = node_is_directory(node) ? node : node->parent;
-    return directory && directory->attributes.mode & S_ISGID && directory->attributes.gid == node->attributes.gid;
+    const struct inode *directory = inode_is_directory(inode) ? inode : inode->parent;
+    return directory && directory->attributes.mode & S_ISGID && directory->attributes.gid == inode->attributes.gid;
 }
 
 /* With an ACL, the group's bits are the most that the group can have. */
-static bool favors_group(const struct node *node)
+static bool favors_group(const struct inode *inode)
 {
-    const uint32_t mode = node->attributes.mode;
+    const uint32_t mode = inode->attributes.mode;
     return (mode >> 3 & ~mode & S_IRWXO) != 0;
 }
 
@@ -266,11 +267,11 @@ static bool favors_group(const struct node *node)
  * where /data would have that: on the account's own files, outside set-group-id directories. But a group that may do
  * more than everybody is never hidden. The private group also stands for a primary gid that no group of the cluster
  * has, since a program would not know otherwise that it is a member. */
-static struct file_attributes describe_for(const struct node *node, const struct client *client)
+static struct file_attributes describe_for(const struct inode *inode, const struct client *client)
 {
-    struct file_attributes a = node_describe(node);
-    const bool is_private = node->attributes.uid == client->who->uid && !inherits_group(node) && !favors_group(node);
-    if (node->attributes.gid == client->who->gid && (is_private || a.group == OWNER_UNMAPPED) &&
+    struct file_attributes a = inode_describe(inode);
+    const bool is_private = inode->attributes.uid == client->who->uid && !inherits_group(inode) && !favors_group(inode);
+    if (inode->attributes.gid == client->who->gid && (is_private || a.group == OWNER_UNMAPPED) &&
         has_only_primary_group(client))
         a.group = client->user;
     return a;
@@ -278,28 +279,28 @@ static struct file_attributes describe_for(const struct node *node, const struct
 
 struct file_attributes opened_describe(const struct opened *o)
 {
-    return describe_for(o->node, &(struct client){.who = o->who, .user = o->user});
+    return describe_for(o->inode, &(struct client){.who = o->who, .user = o->user});
 }
 
 /* The server sets the times of a write when it gets the write. */
-err_t file_describe(struct node *node, const struct client *client, struct file_attributes *attributes_out)
+err_t file_describe(struct inode *inode, const struct client *client, struct file_attributes *attributes_out)
 {
-    TRY(appends_settle(node));
-    if (node->writes) {
-        TRY(gate_enter(&node->gate));
-        const err_t err = writes_send(node);
-        gate_leave(&node->gate);
+    TRY(appends_settle(inode));
+    if (inode->writes) {
+        TRY(mutex_lock(&inode->mutex));
+        const err_t err = writes_send(inode);
+        mutex_unlock(&inode->mutex);
         TRY(err);
     }
-    TRY(node_refresh(node, client->who));
-    *attributes_out = describe_for(node, client);
+    TRY(inode_refresh(inode, client->who));
+    *attributes_out = describe_for(inode, client);
     return E_OK;
 }
 
 static nfstime3 time_of(uint64_t stored)
 {
-    const uint64_t ns = (int64_t)stored < 0 ? 0 : smaller(stored, UINT32_MAX * SECOND);
-    return (nfstime3){(uint32_t)(ns / SECOND), (uint32_t)(ns % SECOND)};
+    const uint64_t ns = (int64_t)stored < 0 ? 0 : smaller(stored, UINT32_MAX * NS_PER_S);
+    return (nfstime3){(uint32_t)(ns / NS_PER_S), (uint32_t)(ns % NS_PER_S)};
 }
 
 /* Setting the id that `stat` shows changes nothing, even if it stands for an unmapped one. */
@@ -319,21 +320,21 @@ static bool may_be_touch(uint32_t which, const struct file_attributes *values)
 {
     struct timespec now;
     clock_gettime(CLOCK_REALTIME, &now);
-    return owners_is_touch(which, values, (uint64_t)now.tv_sec * SECOND);
+    return owners_is_touch(which, values, (uint64_t)now.tv_sec * NS_PER_S);
 }
 
 /* The server's clock sets the time of a touch, as it does that of a write. Anybody who may write the file may touch
  * it, so a refusal is tried as a touch if the request may have been one. */
-static err_t change_attributes(struct node *node, const struct client *client, uint32_t which,
+static err_t change_attributes(struct inode *inode, const struct client *client, uint32_t which,
                                struct file_attributes values)
 {
-    const struct file_attributes file = describe_for(node, client);
+    const struct file_attributes file = describe_for(inode, client);
     sattr3 wanted = {0}, touch = {.atime.set_it = SET_TO_SERVER_TIME, .mtime.set_it = SET_TO_SERVER_TIME};
     if (which >= 2 * CHANGE_LINK)
         return E_INVALID;
     TRY(vfs_ids_check_change(client->ids, &file, &which, &values));
     if (client->ids && client->ids->flags & FILE_IDS_TOUCH)
-        return changes_set_attributes(node, client->who, &touch);
+        return changes_set_attributes(inode, client->who, &touch);
     if (which & CHANGE_MODE && file.kind == FILE_SYMLINK)
         return E_NOT_SUPPORTED;
     TRY(set_owners(&file, client, which, &values, &wanted));
@@ -344,17 +345,17 @@ static err_t change_attributes(struct node *node, const struct client *client, u
         wanted.mtime = (set_mtime){SET_TO_CLIENT_TIME, {time_of(values.modified_ns)}};
     if (which & (CHANGE_USER | CHANGE_GROUP) &&
         !wanted.gid.set_it) /* the server still checks, and clears set-id bits */
-        wanted.gid = (set_gid3){!wanted.uid.set_it, {node->attributes.gid}};
-    const err_t err = changes_set_attributes(node, client->who, &wanted);
+        wanted.gid = (set_gid3){!wanted.uid.set_it, {inode->attributes.gid}};
+    const err_t err = changes_set_attributes(inode, client->who, &wanted);
     if ((err == E_NOT_PERMITTED || err == E_ACCESS) && may_be_touch(which, &values))
-        return changes_set_attributes(node, client->who, &touch);
+        return changes_set_attributes(inode, client->who, &touch);
     return err;
 }
 
-err_t file_change_attributes(struct node *node, const struct client *client, uint32_t which,
+err_t file_change_attributes(struct inode *inode, const struct client *client, uint32_t which,
                              struct file_attributes values)
 {
-    TRY(change_attributes(node, client, which, values));
-    events_of_use(node, vfs_mask_of_change(which));
+    TRY(change_attributes(inode, client, which, values));
+    events_of_use(inode, vfs_mask_of_change(which));
     return E_OK;
 }

@@ -10,17 +10,17 @@ struct opened {
     struct hash_link by_id;
     uint64_t id;
     uint32_t references;
-    struct node *node;
+    struct inode *inode;
     const struct identity *who;
     uint32_t user;  /* Shoal's id of the opener */
     uint32_t flags; /* enum open_flags, and OPEN_BIND_BITS */
     uint64_t position;
     struct list in_batch; /* while its last append is not placed. Then the position becomes that append's end */
     uint32_t end_in_batch;
-    struct gate gate; /* for the position and the listing */
+    struct mutex mutex; /* for the position and the listing */
     struct reader reader;
     struct listing listing;
-    uint32_t errors_at_write, errors_at_sync; /* how many of the node's write errors each call has reported */
+    uint32_t errors_at_write, errors_at_sync; /* how many of the inode's write errors each call has reported */
     uint64_t task;                            /* the movable task that has last written through it, or 0 */
     uint64_t own_bytes;                       /* with OPEN_TASK_OUTPUT: the size if nobody else has written */
     struct list in_closing;
@@ -34,7 +34,7 @@ struct client {
 };
 
 /* These two do not block. The first returns NULL without memory, and the second if there is no such file. */
-struct opened *opened_create(struct node *node, const struct client *client, uint32_t flags);
+struct opened *opened_create(struct inode *inode, const struct client *client, uint32_t flags);
 struct opened *opened_hold(uint64_t id);
 void opened_release(struct opened *o);
 /* Until the writes are durable that a movable task has made through files which are closed. */
@@ -52,9 +52,9 @@ err_t opened_sync(struct opened *o);
 /* Does not block, and gives the attributes as they are cached. */
 struct file_attributes opened_describe(const struct opened *o);
 
-/* ---- for a node, whether open or not ---- */
+/* ---- for an inode, whether open or not ---- */
 
-err_t file_describe(struct node *node, const struct client *client, struct file_attributes *attributes_out);
+err_t file_describe(struct inode *inode, const struct client *client, struct file_attributes *attributes_out);
 /* `which` is an enum file_change. */
-err_t file_change_attributes(struct node *node, const struct client *client, uint32_t which,
+err_t file_change_attributes(struct inode *inode, const struct client *client, uint32_t which,
                              struct file_attributes values);

@@ -11,7 +11,7 @@
 
 struct orphan {
     struct list in_all;
-    struct node *node, *directory;
+    struct inode *inode, *directory;
     const struct identity *who;
     bool is_busy; /* a thread is renaming or removing it */
     char name[32];
@@ -32,31 +32,31 @@ void orphans_wake(void)
 
 static void end(struct orphan *o)
 {
-    ASSERT(o->node->orphan == o);
-    host_withdraw(o->node);
-    o->node->orphan = NULL;
+    ASSERT(o->inode->orphan == o);
+    host_withdraw(o->inode);
+    o->inode->orphan = NULL;
     list_remove(&o->in_all);
-    node_release(o->node);
-    node_release(o->directory);
+    inode_release(o->inode);
+    inode_release(o->directory);
     free(o);
     orphans_wake();
 }
 
-static struct orphan *first_unused(const struct node *directory)
+static struct orphan *first_unused(const struct inode *directory)
 {
     list_for_each(item, &orphans)
     {
         struct orphan *o = container_of(item, struct orphan, in_all);
         if (directory && o->directory != directory)
             continue;
-        host_drop_unmapped(o->node);
-        if (!o->node->uses)
+        host_drop_unmapped(o->inode);
+        if (!o->inode->uses)
             return o;
     }
     return NULL;
 }
 
-err_t orphans_remove_unused(const struct node *directory)
+err_t orphans_remove_unused(const struct inode *directory)
 {
     for (struct orphan *o = first_unused(directory); o; o = first_unused(directory)) {
         if (o->is_busy) {
@@ -64,14 +64,14 @@ err_t orphans_remove_unused(const struct node *directory)
             continue;
         }
         o->is_busy = true;
-        err_t err = writes_flush(o->node);
+        err_t err = writes_flush(o->inode);
         if (!err)
-            err = changes_remove(name_of(o), o->node, o->who);
+            err = changes_remove(name_of(o), o->inode, o->who);
         if (err == E_INTERRUPTED || err == E_NO_MEMORY) {
             o->is_busy = false;
             return err;
         }
-        events_of_end(o->node);
+        events_of_end(o->inode);
         end(o);
     }
     return E_OK;
@@ -83,11 +83,11 @@ static void removing_thread(void *unused)
     client_enter();
     for (;;) {
         (void)orphans_remove_unused(NULL);
-        (void)(list_empty(&orphans) ? client_wait(&has_changed) : client_pause(&has_changed, SECOND));
+        (void)(list_empty(&orphans) ? client_wait(&has_changed) : client_pause(&has_changed, NS_PER_S));
     }
 }
 
-static err_t adopt(struct name name, struct node *node, const struct identity *who)
+static err_t adopt(struct name name, struct inode *inode, const struct identity *who)
 {
     static bool has_thread;
     uint64_t number;
@@ -95,15 +95,16 @@ static err_t adopt(struct name name, struct node *node, const struct identity *w
     struct orphan *o = has_thread ? malloc(sizeof *o) : NULL;
     if (!o)
         return E_NO_MEMORY;
-    *o = (struct orphan){.node = node_hold(node), .directory = node_hold(name.directory), .who = who, .is_busy = true};
+    *o = (struct orphan){
+        .inode = inode_hold(inode), .directory = inode_hold(name.directory), .who = who, .is_busy = true};
     host_random(&number, sizeof number);
-    snprintf(o->name, sizeof o->name, ".nfs%016" PRIx64 "%08" PRIx32, number, (uint32_t)node->attributes.fileid);
+    snprintf(o->name, sizeof o->name, ".nfs%016" PRIx64 "%08" PRIx32, number, (uint32_t)inode->attributes.fileid);
     list_append(&orphans, &o->in_all);
-    ASSERT(!node->orphan);
-    host_withdraw(node);
-    node->orphan = o;
+    ASSERT(!inode->orphan);
+    host_withdraw(inode);
+    inode->orphan = o;
     const struct caller *caller = client_work_for(NULL); /* or the new name might stay forever */
-    const err_t err = changes_rename(name, node, name_of(o), NULL, who);
+    const err_t err = changes_rename(name, inode, name_of(o), NULL, who);
     client_work_for(caller);
     o->is_busy = false;
     orphans_wake();
@@ -112,44 +113,44 @@ static err_t adopt(struct name name, struct node *node, const struct identity *w
     return err;
 }
 
-err_t orphans_adopt(struct name name, struct node *node, const struct identity *who, bool *is_renamed_out)
+err_t orphans_adopt(struct name name, struct inode *inode, const struct identity *who, bool *is_renamed_out)
 {
     *is_renamed_out = false;
-    if (node_is_directory(node))
-        return orphans_remove_unused(node);
-    host_drop_unmapped(node);
-    if (node->attributes.type != NF3REG || !node->uses) {
-        if (node->orphan)
+    if (inode_is_directory(inode))
+        return orphans_remove_unused(inode);
+    host_drop_unmapped(inode);
+    if (inode->attributes.type != NF3REG || !inode->uses) {
+        if (inode->orphan)
             return E_OK;
-        return writes_flush(node);
+        return writes_flush(inode);
     }
-    struct node *present;
+    struct inode *present;
     TRY(names_ask_server(name.directory, name.text, who, &present));
-    const bool is_same = present == node;
-    node_release(present);
-    if (node->orphan)
-        return node->orphan->directory == name.directory && !strcmp(node->orphan->name, name.text) ? E_BUSY : E_OK;
-    if (!is_same || node->attributes.nlink > 1 || !node->uses)
+    const bool is_same = present == inode;
+    inode_release(present);
+    if (inode->orphan)
+        return inode->orphan->directory == name.directory && !strcmp(inode->orphan->name, name.text) ? E_BUSY : E_OK;
+    if (!is_same || inode->attributes.nlink > 1 || !inode->uses)
         return E_OK;
-    TRY(adopt(name, node, who));
+    TRY(adopt(name, inode, who));
     *is_renamed_out = true;
     return E_OK;
 }
 
-void orphans_restore(struct node *node, struct name name)
+void orphans_restore(struct inode *inode, struct name name)
 {
-    struct orphan *o = node->orphan;
+    struct orphan *o = inode->orphan;
     if (!o || o->is_busy)
         return;
     o->is_busy = true;
     const struct caller *caller = client_work_for(NULL);
-    const err_t err = changes_link(node, name, o->who); /* unlike a rename, it cannot replace a newer file */
+    const err_t err = changes_link(inode, name, o->who); /* unlike a rename, it cannot replace a newer file */
     if (!err)
-        (void)changes_remove(name_of(o), node, o->who);
+        (void)changes_remove(name_of(o), inode, o->who);
     client_work_for(caller);
     o->is_busy = false;
     if (!err) {
-        names_place(node, name.directory, name.text);
+        names_place(inode, name.directory, name.text);
         end(o);
     }
 }

@@ -1,5 +1,5 @@
 /* Requests for paths. user/lib/vfs walks them and applies the POSIX rules, but the NFS server decides the permissions.
- * All functions block. A path starts at VFS_ROOT, or at the id of a node that the caller holds. */
+ * All functions block. A path starts at VFS_ROOT, or at the id of an inode that the caller holds. */
 #pragma once
 
 #include "opened.h"
@@ -17,37 +17,37 @@ struct walk {
     struct client client;
     bool is_read_only;
     enum freshness freshness;
-    struct node **held; /* each node that the walk has met */
+    struct inode **held; /* each inode that the walk has met */
     uint32_t held_count;
-    struct node *looked_up; /* by the last step, at the server */
-    bool has_truncated;     /* the file that it has opened */
+    struct inode *looked_up; /* by the last step, at the server */
+    bool has_truncated;      /* the file that it has opened */
 };
 
-static inline uint64_t id_of_node(const struct node *node)
+static inline uint64_t id_of_inode(const struct inode *inode)
 {
-    return (uintptr_t)node;
+    return (uintptr_t)inode;
 }
 
-static inline struct node *node_of_id(uint64_t id)
+static inline struct inode *inode_of_id(uint64_t id)
 {
-    return id == VFS_ROOT ? the_mount.root : (struct node *)(uintptr_t)id;
+    return id == VFS_ROOT ? the_mount.root : (struct inode *)(uintptr_t)id;
 }
 
 void paths_end(struct walk *w);
 
 /* Nodes that these return last until paths_end. The first one only finds a named pipe or a socket, without a check of
- * its permissions, because such a file is opened on the node. */
-err_t paths_open(struct walk *w, const struct vfs_path *path, uint32_t flags, uint32_t mode, struct node **node_out);
-err_t paths_reopen(struct walk *w, struct node *node, uint32_t flags);
-err_t paths_find(struct walk *w, const struct vfs_path *path, struct node **node_out);
+ * its permissions, because such a file is opened on the inode. */
+err_t paths_open(struct walk *w, const struct vfs_path *path, uint32_t flags, uint32_t mode, struct inode **inode_out);
+err_t paths_reopen(struct walk *w, struct inode *inode, uint32_t flags);
+err_t paths_find(struct walk *w, const struct vfs_path *path, struct inode **inode_out);
 /* It also asks the server for the access that the request's ids want. */
 err_t paths_describe(struct walk *w, const struct vfs_path *path, struct file_attributes *attributes_out);
 err_t paths_read_link(struct walk *w, const struct vfs_path *path, char target_out[VFS_TARGET_BYTES]);
 err_t paths_advance(struct walk *w, const struct vfs_path *path, uint64_t top, struct vfs_stop *stop);
 
 err_t paths_make(struct walk *w, const struct vfs_path *path, uint32_t kind, uint32_t mode, const char *target);
-/* The caller releases the node. */
-err_t paths_make_socket(struct walk *w, const struct vfs_path *path, uint32_t mode, struct node **node_out);
+/* The caller releases the inode. */
+err_t paths_make_socket(struct walk *w, const struct vfs_path *path, uint32_t mode, struct inode **inode_out);
 err_t paths_remove(struct walk *w, const struct vfs_path *path, bool is_directory);
 err_t paths_rename(struct walk *w, const struct vfs_path *from, const struct vfs_path *to, uint32_t flags);
 err_t paths_link(struct walk *w, const struct vfs_path *from, const struct vfs_path *to);
@@ -60,4 +60,4 @@ err_t paths_change(struct walk *w, const struct vfs_path *path, uint32_t which, 
 struct vfs walk_vfs(struct walk *w);
 /* Whether the request is to be made again, with less trust in the caches. */
 bool walk_retries(struct walk *w, err_t err);
-err_t walk_read_link(struct walk *w, struct node *link, char target_out[VFS_TARGET_BYTES]);
+err_t walk_read_link(struct walk *w, struct inode *link, char target_out[VFS_TARGET_BYTES]);

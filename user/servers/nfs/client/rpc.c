@@ -13,11 +13,11 @@
 
 #include "host.h"
 
-#define PATIENCE_NS      (60 * SECOND) /* times the number of attempts */
+#define PATIENCE_NS      (60 * NS_PER_S) /* times the number of attempts */
 #define ATTEMPTS_COUNTED 10u
-#define SILENCE_NS       (10 * SECOND) /* until the server is reported as not answering */
-#define RETRY_NS         (SECOND / 2)  /* that is, until the next tick */
-#define DIRECT_BYTES_MAX (16u << 10)   /* of the data that the calling thread sends itself */
+#define SILENCE_NS       (10 * NS_PER_S) /* until the server is reported as not answering */
+#define RETRY_NS         (NS_PER_S / 2)  /* that is, until the next tick */
+#define DIRECT_BYTES_MAX (16u << 10)     /* of the data that the calling thread sends itself */
 
 uint64_t rpc_next_number = 1;
 

@@ -25,7 +25,7 @@ struct link {
     uint16_t port; /* at which the host last had the program, or 0 */
     /* The rest is private, and starts as zero. */
     struct list queued, queued_data, sent, put_off;
-    struct call *sending; /* the sender thread is reading it, without the mutex */
+    struct call *sending; /* the sender thread is reading it, without the global mutex */
     pthread_cond_t has_work, has_socket;
     int socket;
     uint16_t source_port;
@@ -74,7 +74,7 @@ static inline bool rpc_was_repeated(const struct call *call)
 /* Once a second. */
 void rpc_tick(struct link *link);
 
-/* ---- exchange.c: single calls on connections of their own. All block, and run without the mutex. ---- */
+/* ---- exchange.c: single calls on connections of their own. All block, and run without the global mutex. ---- */
 
 /* The reply is to be freed. */
 struct exchange {

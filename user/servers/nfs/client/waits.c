@@ -3,18 +3,18 @@
 #include <base/assert.h>
 #include <time.h>
 
-static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
+static pthread_mutex_t global_mutex = PTHREAD_MUTEX_INITIALIZER;
 static _Thread_local const struct caller *current;
 static _Thread_local void (*before_blocking)(void);
 
 void client_enter(void)
 {
-    pthread_mutex_lock(&mutex);
+    pthread_mutex_lock(&global_mutex);
 }
 
 void client_leave(void)
 {
-    pthread_mutex_unlock(&mutex);
+    pthread_mutex_unlock(&global_mutex);
 }
 
 void client_before_blocking(void (*action)(void))
@@ -50,8 +50,8 @@ static bool times_out(pthread_cond_t *event, uint64_t ns)
     client_will_block();
     clock_gettime(CLOCK_REALTIME, &at);
     ns += (uint64_t)at.tv_nsec;
-    at = (struct timespec){at.tv_sec + (time_t)(ns / SECOND), (long)(ns % SECOND)};
-    return pthread_cond_timedwait(event, &mutex, &at) != 0;
+    at = (struct timespec){at.tv_sec + (time_t)(ns / NS_PER_S), (long)(ns % NS_PER_S)};
+    return pthread_cond_timedwait(event, &global_mutex, &at) != 0;
 }
 
 static err_t check_caller(void)
@@ -62,12 +62,12 @@ static err_t check_caller(void)
 err_t client_wait(pthread_cond_t *event)
 {
     if (current) {
-        if (times_out(event, SECOND))
+        if (times_out(event, NS_PER_S))
             return check_caller();
         return E_OK;
     }
     client_will_block();
-    pthread_cond_wait(event, &mutex);
+    pthread_cond_wait(event, &global_mutex);
     return E_OK;
 }
 
@@ -77,23 +77,23 @@ err_t client_pause(pthread_cond_t *event, uint64_t ns)
     return check_caller();
 }
 
-void gate_init(struct gate *g)
+void mutex_init(struct mutex *m)
 {
-    g->is_closed = false;
-    pthread_cond_init(&g->opened, NULL);
+    m->is_locked = false;
+    pthread_cond_init(&m->unlocked, NULL);
 }
 
-err_t gate_enter(struct gate *g)
+err_t mutex_lock(struct mutex *m)
 {
-    while (g->is_closed)
-        TRY(client_wait(&g->opened));
-    g->is_closed = true;
+    while (m->is_locked)
+        TRY(client_wait(&m->unlocked));
+    m->is_locked = true;
     return E_OK;
 }
 
-void gate_leave(struct gate *g)
+void mutex_unlock(struct mutex *m)
 {
-    ASSERT(g->is_closed);
-    g->is_closed = false;
-    pthread_cond_broadcast(&g->opened);
+    ASSERT(m->is_locked);
+    m->is_locked = false;
+    pthread_cond_broadcast(&m->unlocked);
 }

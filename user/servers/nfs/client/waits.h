@@ -1,16 +1,14 @@
 /* Threads and waiting.
  *
- * - One mutex guards all of the client's state. A thread releases it only to wait or to use a socket.
+ * - One global mutex guards all of the client's state. A thread releases it only to wait or to use a socket.
  * - A function that "blocks" may release it, so anything can have changed afterwards.
  * - A wait fails with E_INTERRUPTED within a second after the thread's caller has left. There is no other timeout. */
 #pragma once
 
 #include <abi/types.h>
+#include <base/time_units.h>
 #include <base/try.h>
 #include <pthread.h>
-
-#define MILLISECOND 1000000ull
-#define SECOND      1000000000ull
 
 /* For whom a thread works. */
 struct caller {
@@ -19,15 +17,15 @@ struct caller {
 };
 
 /* A lock that is held while its owner blocks. */
-struct gate {
-    bool is_closed;
-    pthread_cond_t opened;
+struct mutex {
+    bool is_locked;
+    pthread_cond_t unlocked;
 };
 
 void client_enter(void);
 void client_leave(void);
 
-/* The action runs once, with the mutex, before this thread next blocks. NULL cancels it. */
+/* The action runs once, with the global mutex, before this thread next blocks. NULL cancels it. */
 void client_before_blocking(void (*action)(void));
 void client_will_block(void); /* other than in a wait of this file */
 
@@ -42,6 +40,6 @@ err_t client_announce_change(bool is_guess);
 err_t client_wait(pthread_cond_t *event);
 err_t client_pause(pthread_cond_t *event, uint64_t ns);
 
-void gate_init(struct gate *g);
-err_t gate_enter(struct gate *g); /* blocks */
-void gate_leave(struct gate *g);
+void mutex_init(struct mutex *m);
+err_t mutex_lock(struct mutex *m); /* blocks */
+void mutex_unlock(struct mutex *m);

@@ -2,6 +2,7 @@
  * server instead, or uses an answer that the server has given to this user.
  *
  * A call carries at most 16 groups. The file's group is among them if the user has it. */
+#include <base/vector.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -10,41 +11,36 @@
 void paths_end(struct walk *w)
 {
     while (w->held_count)
-        node_release(w->held[--w->held_count]);
+        inode_release(w->held[--w->held_count]);
     free(w->held);
     w->held = NULL;
 }
 
 /* Takes the reference over. */
-static err_t meet(const struct vfs *v, struct node *node, struct vfs_node *out)
+static err_t meet(const struct vfs *v, struct inode *inode, struct vfs_node *out)
 {
-    enum { STEP = 16 };
     struct walk *w = v->tree;
-    if (w->held_count % STEP == 0) {
-        struct node **more = realloc(w->held, (w->held_count + STEP) * sizeof *more);
-        if (!more) {
-            node_release(node);
-            return E_NO_MEMORY;
-        }
-        w->held = more;
+    if (!GROW_ARRAY(&w->held, w->held_count, 1, realloc)) {
+        inode_release(inode);
+        return E_NO_MEMORY;
     }
-    w->held[w->held_count++] = node;
-    *out = (struct vfs_node){.id = id_of_node(node),
-                             .kind = kind_of_type(node->attributes.type),
-                             .mode = node->attributes.mode & 07777,
-                             .traits = node->is_removed ? VFS_REMOVED : 0};
+    w->held[w->held_count++] = inode;
+    *out = (struct vfs_node){.id = id_of_inode(inode),
+                             .kind = kind_of_type(inode->attributes.type),
+                             .mode = inode->attributes.mode & 07777,
+                             .traits = inode->is_removed ? VFS_REMOVED : 0};
     return E_OK;
 }
 
-static err_t describe(const struct vfs *v, uint64_t id, struct vfs_node *node_out)
+static err_t describe(const struct vfs *v, uint64_t id, struct vfs_node *inode_out)
 {
-    return meet(v, node_hold(node_of_id(id)), node_out);
+    return meet(v, inode_hold(inode_of_id(id)), inode_out);
 }
 
-static err_t lookup(const struct vfs *v, const struct vfs_step *step, struct vfs_node *node_out)
+static err_t lookup(const struct vfs *v, const struct vfs_step *step, struct vfs_node *inode_out)
 {
     struct walk *w = v->tree;
-    struct node *directory = node_of_id(step->directory->id), *node;
+    struct inode *directory = inode_of_id(step->directory->id), *inode;
     char name[VFS_NAME_MAX + 1];
     memcpy(name, step->name, step->bytes);
     name[step->bytes] = 0;
@@ -53,30 +49,30 @@ static err_t lookup(const struct vfs *v, const struct vfs_step *step, struct vfs
     if (freshness == GUESS_MISSING && known != NAME_PRESENT && step->name[step->bytes] != '/')
         return E_NO_ENTRY;
     const bool uses_cache = freshness == FROM_CACHE || (freshness == FOR_OPENING && known == NAME_MISSING);
-    TRY((uses_cache ? names_look_up : names_ask_server)(directory, name, w->client.who, &node));
-    w->looked_up = uses_cache ? NULL : node;
-    if (!node_is_directory(node)) /* of a file's names, events carry the one that was used last */
-        names_place(node, directory, name);
-    return meet(v, node, node_out);
+    TRY((uses_cache ? names_look_up : names_ask_server)(directory, name, w->client.who, &inode));
+    w->looked_up = uses_cache ? NULL : inode;
+    if (!inode_is_directory(inode)) /* of a file's names, events carry the one that was used last */
+        names_place(inode, directory, name);
+    return meet(v, inode, inode_out);
 }
 
-static err_t parent(const struct vfs *v, const struct vfs_node *directory, struct vfs_node *node_out)
+static err_t parent(const struct vfs *v, const struct vfs_node *directory, struct vfs_node *inode_out)
 {
     const struct walk *w = v->tree;
-    struct node *node = node_of_id(directory->id);
-    if (!node->parent)
+    struct inode *inode = inode_of_id(directory->id);
+    if (!inode->parent)
         return E_SYMLINK;
-    TRY(node_permits(node, w->client.who, ACCESS3_LOOKUP));
-    return meet(v, node_hold(node->parent), node_out);
+    TRY(inode_permits(inode, w->client.who, ACCESS3_LOOKUP));
+    return meet(v, inode_hold(inode->parent), inode_out);
 }
 
-err_t walk_read_link(struct walk *w, struct node *link, char target_out[VFS_TARGET_BYTES])
+err_t walk_read_link(struct walk *w, struct inode *link, char target_out[VFS_TARGET_BYTES])
 {
     SCOPED_CALL call = NULL;
     READLINK3res result;
     const char *target = link->target;
     if (!target) {
-        TRY(node_call(link, w->client.who, &nfs_READLINK, &(READLINK3args){handle_of(link)}, &call, &result));
+        TRY(inode_call(link, w->client.who, &nfs_READLINK, &(READLINK3args){handle_of(link)}, &call, &result));
         target = result.READLINK3res_u.resok.data;
     }
     const size_t bytes = strlen(target) + 1;
@@ -90,7 +86,7 @@ err_t walk_read_link(struct walk *w, struct node *link, char target_out[VFS_TARG
 
 static err_t read_link(const struct vfs *v, const struct vfs_node *link, char target_out[VFS_TARGET_BYTES])
 {
-    return walk_read_link(v->tree, node_of_id(link->id), target_out);
+    return walk_read_link(v->tree, inode_of_id(link->id), target_out);
 }
 
 static err_t is_same(const struct vfs *v, const struct vfs_node *a, const struct vfs_node *b, bool *is_same_out)
@@ -102,13 +98,13 @@ static err_t is_same(const struct vfs *v, const struct vfs_node *a, const struct
 static err_t contains(const struct vfs *v, const struct vfs_node *outer, const struct vfs_node *inner,
                       bool *contains_out)
 {
-    *contains_out = names_is_below(node_of_id(inner->id), node_of_id(outer->id));
+    *contains_out = names_is_below(inode_of_id(inner->id), inode_of_id(outer->id));
     return E_OK;
 }
 
-static err_t attributes(const struct vfs *v, const struct vfs_node *node, struct file_attributes *attributes_out)
+static err_t attributes(const struct vfs *v, const struct vfs_node *inode, struct file_attributes *attributes_out)
 {
-    *attributes_out = node_describe(node_of_id(node->id));
+    *attributes_out = inode_describe(inode_of_id(inode->id));
     return E_OK;
 }
 

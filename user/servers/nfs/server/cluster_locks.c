@@ -10,7 +10,7 @@
  * 4. Each write also depends on the revision of the client's key, so one whose outcome is unknown cannot undo a later
  * one.
  *
- * The functions of the tables run without the mutex. */
+ * The functions of the tables run without the global mutex. */
 #include <abi/cluster.h>
 #include <base/crc32c.h>
 #include <idl/cluster.h>
@@ -55,7 +55,7 @@ struct attempt {
 };
 
 static struct membership membership;
-static struct gate contacting = {.opened = PTHREAD_COND_INITIALIZER};
+static struct mutex contacting = {.unlocked = PTHREAD_COND_INITIALIZER};
 static pthread_cond_t never = PTHREAD_COND_INITIALIZER;
 static err_t contact_error;
 
@@ -123,7 +123,7 @@ static err_t renew(struct membership *m)
 
 static void contact(void)
 {
-    if (term() || gate_enter(&contacting))
+    if (term() || mutex_lock(&contacting))
         return;
     if (!term()) {
         struct membership m = membership;
@@ -134,7 +134,7 @@ static void contact(void)
         membership = m;
         contact_error = err;
     }
-    gate_leave(&contacting);
+    mutex_unlock(&contacting);
 }
 
 /* Without a quorum, locks wait as appends do. */
@@ -143,7 +143,7 @@ static err_t await(bool is_patient)
     for (contact(); !term(); contact()) {
         if (contact_error == E_FULL)
             return E_FULL;
-        TRY(client_pause(&never, SECOND / 4));
+        TRY(client_pause(&never, NS_PER_S / 4));
     }
     return E_OK;
 }
@@ -310,9 +310,9 @@ static err_t begin(struct attempt *a, const struct claim *c)
     *a = (struct attempt){
         .member = membership, .payer = c->payer, .wanted = {.first = c->first, .last = c->last, .type = c->type}};
     const uint32_t server = crc32c(0, the_mount.host, strlen(the_mount.host));
-    const unsigned pair = crc32c(server, c->node->handle, c->node->handle_bytes) % GUARD_PAIRS;
+    const unsigned pair = crc32c(server, c->inode->handle, c->inode->handle_bytes) % GUARD_PAIRS;
     snprintf(a->prefix, sizeof a->prefix, ".shoal/nfs/ranges/%" PRIx32 ".%s/", server,
-             peers_handle_digits(c->node->handle, c->node->handle_bytes, digits));
+             peers_handle_digits(c->inode->handle, c->inode->handle_bytes, digits));
     snprintf(a->own_key, sizeof a->own_key, "%.200s%" PRIx64, a->prefix, c->term);
     snprintf(a->any_guard, sizeof a->any_guard, ".shoal/nfs/guard/%x.any", pair);
     snprintf(a->exclusive_guard, sizeof a->exclusive_guard, ".shoal/nfs/guard/%x.exclusive", pair);

@@ -1,8 +1,8 @@
 /* Lets programs look up paths and read open files without a message, through timed grants (abi/lookups.h).
  *
  * 1. A grant or an entry ends when this client would ask the NFS server again. For a path that is the case after 0.1 s.
- * 2. The client withdraws a node before it changes what it knows about it (host_withdraw). A walk during which any node
- *    was withdrawn gives no entry.
+ * 2. The client withdraws an inode before it changes what it knows about it (host_withdraw). A walk during which any
+ * inode was withdrawn gives no entry.
  * 3. A file is not lent while this node may write to it or locks it. */
 #include <base/compare.h>
 #include <stdlib.h>
@@ -31,35 +31,36 @@ void lending_start(void)
     lookups_start(&lookups);
 }
 
-void host_withdraw(struct node *node)
+void host_withdraw(struct inode *inode)
 {
     withdrawals++;
-    if (node) {
-        lookups_withdraw(&lookups, id_of_node(node));
-        pages_recall(node->pages);
+    if (inode) {
+        lookups_withdraw(&lookups, id_of_inode(inode));
+        pages_recall(inode->pages);
     } else {
         lookups_withdraw_all(&lookups);
         pages_recall_all();
     }
 }
 
-static bool is_in_use(const struct node *node)
+static bool is_in_use(const struct inode *inode)
 {
-    return node->writers || node->writes || node->placed_bytes != node->appended_bytes || node->storer || node->locks;
+    return inode->writers || inode->writes || inode->placed_bytes != inode->appended_bytes || inode->storer ||
+           inode->locks;
 }
 
 /* ---- paths ---- */
 
-static uint64_t valid_until(const struct node *node, bool is_found)
+static uint64_t valid_until(const struct inode *inode, bool is_found)
 {
-    if (is_in_use(node))
+    if (is_in_use(inode))
         return 0;
     if (is_found)
-        return node_fresh_until(node);
-    return smaller(node_fresh_until(node), node->heard_ns + NAMES_TRUST_NS);
+        return inode_fresh_until(inode);
+    return smaller(inode_fresh_until(inode), inode->heard_ns + NAMES_TRUST_NS);
 }
 
-/* The walk holds every node that it has met, and the one that it has found comes last. */
+/* The walk holds every inode that it has met, and the one that it has found comes last. */
 static void publish(const struct walk *w, const char *path, const struct file_attributes *attributes)
 {
     struct lookup_condition conditions[WALK_MAX];
@@ -67,7 +68,7 @@ static void publish(const struct walk *w, const char *path, const struct file_at
     if (!w->held_count || w->held_count > WALK_MAX)
         return;
     for (uint32_t i = 0; i < w->held_count; i++) {
-        conditions[i] = (struct lookup_condition){.source = id_of_node(w->held[i])};
+        conditions[i] = (struct lookup_condition){.source = id_of_inode(w->held[i])};
         entry.until_ns = smaller(entry.until_ns, valid_until(w->held[i], attributes->kind && i + 1 == w->held_count));
     }
     memcpy(entry.path, path, entry.path_bytes);
@@ -104,13 +105,13 @@ static err_t on_look_up(struct request *r, const struct lookups_look_up_in *in, 
 /* Returns the ticket, or 0. The attributes are then in the scratch memory. A read under a grant gives no event. */
 static uint64_t lend(const struct request *r, const struct opened *o)
 {
-    struct node *node = o->node;
+    struct inode *inode = o->inode;
     if (r->remote || (o->flags & (OPEN_READ | OPEN_WRITE | OPEN_DIRECT)) != OPEN_READ ||
-        node->attributes.type != NF3REG || is_in_use(node) || events_are_wanted(node) || !node_is_fresh(node) ||
-        !reads_pages(node))
+        inode->attributes.type != NF3REG || is_in_use(inode) || events_are_wanted(inode) || !inode_is_fresh(inode) ||
+        !reads_pages(inode))
         return 0;
     *(struct file_attributes *)worker_of(r)->scratch = opened_describe(o);
-    return pages_lend(node->pages, r->reply, node_fresh_until(node));
+    return pages_lend(inode->pages, r->reply, inode_fresh_until(inode));
 }
 
 static err_t on_open(struct request *r, const struct lookups_open_in *in, struct lookups_open_out *out)
@@ -133,9 +134,9 @@ static err_t on_open(struct request *r, const struct lookups_open_in *in, struct
 err_t serve_lend(struct request *r, const struct direct_read_lend_in *in, struct direct_read_lend_out *out)
 {
     const struct opened *o = worker_of(r)->file;
-    if (is_in_use(o->node))
+    if (is_in_use(o->inode))
         return E_NOT_SUPPORTED;
-    TRY(node_refresh(o->node, o->who));
+    TRY(inode_refresh(o->inode, o->who));
     *out =
         (struct direct_read_lend_out){lend(r, o), o->position, worker_of(r)->scratch, sizeof(struct file_attributes)};
     return out->ticket ? E_OK : E_NOT_SUPPORTED;

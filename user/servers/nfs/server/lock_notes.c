@@ -41,7 +41,7 @@ bool host_drop_note(const void *handle, uint32_t handle_bytes)
     return drop(key_of(handle, handle_bytes, key));
 }
 
-/* With the mutex. E_AGAIN: it may succeed later. */
+/* With the global mutex. E_AGAIN: it may succeed later. */
 static err_t adopt_file(const nfs_fh3 *handle, uint32_t user)
 {
     const struct identity *who;

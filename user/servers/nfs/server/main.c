@@ -20,7 +20,7 @@
 #define WORKERS_MAX 1024u
 #define PRIORITY    18u
 #define STACK_BYTES (192u << 10)
-#define PROBE_NS    (8 * SECOND)
+#define PROBE_NS    (8 * NS_PER_S)
 
 const struct mount_record *the_record;
 handle_t server_endpoint;

@@ -2,7 +2,7 @@
  *
  * - A shared mapping gets the Memory that also serves reads, so mappings, reads and writes on this node agree at once.
  * - Programs and private mappings get a sealed Memory, one for each version of the file.
- * - A Memory that was handed out is in the table, and counts as a use of its node until nothing maps it.
+ * - A Memory that was handed out is in the table, and counts as a use of its inode until nothing maps it.
  * - Stores become writes of whole pages at msync, munmap, fsync and exit, and every 5 s. */
 #include <base/compare.h>
 #include <os/pager.h>
@@ -20,11 +20,11 @@
 #define PINS_MAX         2048u /* of one file, until its stores are collected */
 #define DIRECT_BYTES_MAX (1u << 20)
 #define TENDING_S        5u
-#define LINGER_NS        (30 * SECOND)
+#define LINGER_NS        (30 * NS_PER_S)
 
 struct pages {
-    struct cache_entry cache; /* its key is the node */
-    struct node *node;
+    struct cache_entry cache; /* its key is the inode */
+    struct inode *inode;
     const struct identity *who; /* its latest mapper, as whom faults read. NULL: it is not in the table */
     struct reader reader;
     uint64_t version, bytes; /* of a sealed one */
@@ -38,15 +38,15 @@ static struct list lent = LIST_INIT(lent);
 
 /* ---- host.h ---- */
 
-static struct pages *create(struct node *node, bool is_sealed)
+static struct pages *create(struct inode *inode, bool is_sealed)
 {
-    const uint64_t limit = page_start(node_memory_bytes / BUDGET_SHARE), bytes = larger(node->bytes, 1);
+    const uint64_t limit = page_start(node_memory_bytes / BUDGET_SHARE), bytes = larger(inode->bytes, 1);
     if (!budget && os_create(os_budget(), OBJECT_BUDGET, limit, 1, BUDGET_BY_USE, &budget))
         return NULL;
     struct pages *p = malloc(sizeof *p);
     if (!p)
         return NULL;
-    *p = (struct pages){.node = node, .version = node->version, .bytes = node->bytes, .is_sealed = is_sealed};
+    *p = (struct pages){.inode = inode, .version = inode->version, .bytes = inode->bytes, .is_sealed = is_sealed};
     list_init(&p->in_lent);
     if (!os_cache_create(budget, bytes, is_sealed ? 0 : MEMORY_FILE, &p->cache.memory))
         return p;
@@ -54,9 +54,9 @@ static struct pages *create(struct node *node, bool is_sealed)
     return NULL;
 }
 
-struct pages *host_pages_create(struct node *node)
+struct pages *host_pages_create(struct inode *inode)
 {
-    return create(node, false);
+    return create(inode, false);
 }
 
 void host_pages_destroy(struct pages *p)
@@ -109,33 +109,33 @@ bool host_pages_take_stores(struct pages *p, uint64_t *offset, uint64_t *end)
 void host_pages_release(struct pages *p, uint64_t offset)
 {
     if (os_cache_unpin(p->cache.memory, offset) == E_BUSY)
-        p->node->pins++;
+        p->inode->pins++;
 }
 
 /* ---- the table ---- */
 
 static void drop(struct pages *p)
 {
-    struct node *node = p->node;
+    struct inode *inode = p->inode;
     cache_table_remove(&mappings, &p->cache);
     p->who = NULL;
     if (p->is_sealed) {
         host_pages_destroy(p);
     } else {
-        node->storer = NULL;
-        node->is_mapped = false;
+        inode->storer = NULL;
+        inode->is_mapped = false;
     }
-    node_end_use(node);
+    inode_end_use(inode);
 }
 
 static bool may_have_stores(const struct pages *p)
 {
-    return !p->is_sealed && p->node->storer && (p->node->pins || p->node->gate.is_closed);
+    return !p->is_sealed && p->inode->storer && (p->inode->pins || p->inode->mutex.is_locked);
 }
 
-void host_drop_unmapped(struct node *node)
+void host_drop_unmapped(struct inode *inode)
 {
-    for (struct pages *p = cache_table_first(&mappings, id_of_node(node)), *next; p; p = next) {
+    for (struct pages *p = cache_table_first(&mappings, id_of_inode(inode)), *next; p; p = next) {
         next = cache_entry_next(&p->cache);
         if (!p->cache.holds && !may_have_stores(p) && !cache_entry_is_mapped(&p->cache))
             drop(p);
@@ -145,18 +145,18 @@ void host_drop_unmapped(struct node *node)
 static void tend(void *record, bool is_unused)
 {
     struct pages *p = record;
-    if (!p->is_sealed && p->node->storer) {
+    if (!p->is_sealed && p->inode->storer) {
         p->cache.holds++;
-        (void)writes_flush(p->node);
+        (void)writes_flush(p->inode);
         p->cache.holds--;
     }
     if (is_unused && !p->cache.holds && !may_have_stores(p) && !cache_entry_is_mapped(&p->cache))
         drop(p);
 }
 
-uint64_t mappings_shared_serial(const struct node *node)
+uint64_t mappings_shared_serial(const struct inode *inode)
 {
-    return node->is_mapped ? cache_entry_serial(&node->pages->cache) : 0;
+    return inode->is_mapped ? cache_entry_serial(&inode->pages->cache) : 0;
 }
 
 bool mappings_have(uint64_t serial)
@@ -192,7 +192,7 @@ static err_t load_sealed(struct pages *p, uint64_t offset)
     char *data = malloc(FAULT_BYTES);
     err_t err = data ? E_OK : E_NO_MEMORY;
     if (!err)
-        err = reads_copy(p->node, p->who, &p->reader, start, data, (uint32_t)smaller(FAULT_BYTES, p->bytes - start),
+        err = reads_copy(p->inode, p->who, &p->reader, start, data, (uint32_t)smaller(FAULT_BYTES, p->bytes - start),
                          &count);
     if (!err && start + count <= offset)
         err = E_RANGE;
@@ -204,13 +204,14 @@ static err_t load_sealed(struct pages *p, uint64_t offset)
 
 static err_t load_shared(struct pages *p, uint64_t offset, bool stores)
 {
-    struct node *node = p->node;
+    struct inode *inode = p->inode;
     char page[PAGE_BYTES];
     uint32_t count;
-    TRY(reads_copy(node, p->who, &p->reader, offset, page, PAGE_BYTES, &count));
-    if (!count || (stores && !node->storer))
+    TRY(reads_copy(inode, p->who, &p->reader, offset, page, PAGE_BYTES, &count));
+    if (!count || (stores && !inode->storer))
         return E_RANGE;
-    node->pins += stores;
+    if (stores)
+        inode->pins++;
     return os_cache_supply(p->cache.memory, offset, page, count, stores);
 }
 
@@ -218,8 +219,8 @@ static err_t load(struct pages *p, const struct page_fault *fault)
 {
     if (p->is_sealed)
         return load_sealed(p, fault->offset);
-    if (fault->stores && p->node->pins >= PINS_MAX)
-        TRY(writes_flush(p->node));
+    if (fault->stores && p->inode->pins >= PINS_MAX)
+        TRY(writes_flush(p->inode));
     const err_t err = load_shared(p, fault->offset, fault->stores);
     if (err != E_NO_MEMORY)
         return err;
@@ -284,11 +285,11 @@ static err_t begin_direct_read(struct request *r, const struct direct_read_begin
                                struct direct_read_begin_out *out)
 {
     struct opened *file = worker_of(r)->file;
-    if (r->remote || file->flags & OPEN_DIRECT || file->node->attributes.type != NF3REG || !reads_pages(file->node))
+    if (r->remote || file->flags & OPEN_DIRECT || file->inode->attributes.type != NF3REG || !reads_pages(file->inode))
         return E_NOT_SUPPORTED;
     TRY(opened_read(file, in->offset, NULL, (uint32_t)smaller(in->most, DIRECT_BYTES_MAX), &out->count));
     out->at = out->position = in->offset == FILE_OFFSET_OWN ? file->position - out->count : in->offset;
-    if (!out->count || !os_control(r->reply, OP_REPLY_GRANT, file->node->pages->cache.memory, 0, 0, 0).err)
+    if (!out->count || !os_control(r->reply, OP_REPLY_GRANT, file->inode->pages->cache.memory, 0, 0, 0).err)
         return E_OK;
     file->position -= in->offset == FILE_OFFSET_OWN ? out->count : 0;
     return E_NOT_SUPPORTED;
@@ -298,45 +299,45 @@ const struct direct_read_server direct_read_handlers = {.begin = begin_direct_re
 
 /* ---- file.memory ---- */
 
-static struct pages *sealed_pages(struct node *node)
+static struct pages *sealed_pages(struct inode *inode)
 {
-    for (struct pages *p = cache_table_first(&mappings, id_of_node(node)); p; p = cache_entry_next(&p->cache))
-        if (p->is_sealed && p->version == node->version && p->bytes == node->bytes)
+    for (struct pages *p = cache_table_first(&mappings, id_of_inode(inode)); p; p = cache_entry_next(&p->cache))
+        if (p->is_sealed && p->version == inode->version && p->bytes == inode->bytes)
             return p;
-    return create(node, true);
+    return create(inode, true);
 }
 
 err_t serve_memory(struct request *r, const struct file_memory_in *in, struct file_memory_out *out)
 {
     const struct opened *file = worker_of(r)->file;
-    struct node *node = file->node;
+    struct inode *inode = file->inode;
     const bool is_shared = in->flags & FILE_MAP_SHARED, may_store = is_shared && file->flags & OPEN_WRITE;
-    if (node->attributes.type != NF3REG || r->remote)
+    if (inode->attributes.type != NF3REG || r->remote)
         return r->remote ? E_NODE_BOUND : E_NOT_SUPPORTED;
     if (!(file->flags & OPEN_READ) || (in->flags & FILE_MAP_STORES && !may_store))
         return E_ACCESS;
     if (may_store)
         TRY(reach_change_file(r));
-    if (node->storer && node->storer != file->who && may_store)
-        TRY(writes_flush(node));
-    TRY(appends_settle(node));
-    TRY(node_refresh(node, file->who));
-    if (!is_shared && (node->storer || !node->bytes))
-        return node->storer ? E_BUSY : E_NOT_SUPPORTED;
-    struct pages *p = is_shared ? reads_pages(node) : sealed_pages(node);
+    if (inode->storer && inode->storer != file->who && may_store)
+        TRY(writes_flush(inode));
+    TRY(appends_settle(inode));
+    TRY(inode_refresh(inode, file->who));
+    if (!is_shared && (inode->storer || !inode->bytes))
+        return inode->storer ? E_BUSY : E_NOT_SUPPORTED;
+    struct pages *p = is_shared ? reads_pages(inode) : sealed_pages(inode);
     if (!p)
         return E_NO_MEMORY;
     if (!p->who) {
-        cache_table_add(&mappings, &p->cache, p->cache.memory, id_of_node(node));
-        node_use(node);
+        cache_table_add(&mappings, &p->cache, p->cache.memory, id_of_inode(inode));
+        inode_use(inode);
     }
-    node->is_mapped |= is_shared;
+    inode->is_mapped |= is_shared;
     p->who = file->who;
     p->cache.used_ns = host_now();
     if (may_store)
-        node->storer = file->who;
+        inode->storer = file->who;
     TRY(start_pager());
-    TRY(!is_shared || host_pages_resize(p, node->bytes) ? E_OK : E_TOO_BIG);
-    *out = (struct file_memory_out){.memory_give = true, .bytes = node->bytes};
+    TRY(!is_shared || host_pages_resize(p, inode->bytes) ? E_OK : E_TOO_BIG);
+    *out = (struct file_memory_out){.memory_give = true, .bytes = inode->bytes};
     return os_handle_dup(p->cache.memory, MAPPER_RIGHTS | (may_store ? RIGHT_WRITE : 0), &out->memory);
 }

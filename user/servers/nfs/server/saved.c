@@ -26,27 +26,27 @@ static uint32_t own_source(void)
 
 static void describe(const struct opened *o, struct saved_net_file *out)
 {
-    const struct node *node = o->node;
+    const struct inode *inode = o->inode;
     *out = (struct saved_net_file){
-        .id = {.inode = node->attributes.fileid, .source = own_source(), .handle_bytes = node->handle_bytes},
+        .id = {.inode = inode->attributes.fileid, .source = own_source(), .handle_bytes = inode->handle_bytes},
         .position = o->position,
-        .bytes = node->bytes,
-        .memory = mappings_shared_serial(node),
-        .kind = kind_of_type(node->attributes.type),
+        .bytes = inode->bytes,
+        .memory = mappings_shared_serial(inode),
+        .kind = kind_of_type(inode->attributes.type),
         .flags = o->flags,
         .user = o->user};
-    memcpy(out->id.handle, node->handle, node->handle_bytes);
+    memcpy(out->id.handle, inode->handle, inode->handle_bytes);
     memcpy(out->verifier, o->listing.verifier, sizeof out->verifier);
-    (void)names_append_path(node, out->path, sizeof out->path);
+    (void)names_append_path(inode, out->path, sizeof out->path);
 }
 
 static const char *obstacle_of(const struct opened *o)
 {
     if (locks_are_held(o))
         return "on which it holds a lock";
-    if (o->node->orphan || o->node->is_removed)
+    if (o->inode->orphan || o->inode->is_removed)
         return "which has been removed";
-    if (o->flags & OPEN_WRITE && o->errors_at_sync != o->node->write_errors)
+    if (o->flags & OPEN_WRITE && o->errors_at_sync != o->inode->write_errors)
         return "where a write has failed without its knowledge";
     return "";
 }
@@ -59,8 +59,8 @@ static err_t save_file(struct request *r, bool flushes, struct capture_save_out 
         return E_BAD_HANDLE;
     err_t err = E_OK;
     if (flushes && o->flags & OPEN_WRITE)
-        err = writes_flush(o->node);
-    if (flushes && !err && o->flags & OPEN_WRITE && o->own_bytes != o->node->bytes)
+        err = writes_flush(o->inode);
+    if (flushes && !err && o->flags & OPEN_WRITE && o->own_bytes != o->inode->bytes)
         o->flags &= ~OPEN_TASK_OUTPUT;
     describe(o, saved);
     CAPTURE_RECORD(out, saved);
@@ -75,9 +75,9 @@ static err_t await_server(void)
 {
     const struct identity *who;
     TRY(site_identity(OWNER_ADMIN, &who));
-    struct node *root = node_hold(the_mount.root);
-    const err_t err = node_fetch_attributes(root, who);
-    node_release(root);
+    struct inode *root = inode_hold(the_mount.root);
+    const err_t err = inode_fetch_attributes(root, who);
+    inode_release(root);
     return err == E_INTERRUPTED ? err : E_OK;
 }
 
@@ -103,37 +103,37 @@ static err_t on_save(struct request *r, const struct capture_save_in *in, struct
 
 /* A server lets a file's owner write whatever the mode says, since a program may have created a read-only file and
  * still have it open. Reads need the server's permission, because all users share the cache. */
-static err_t check_access(struct node *node, const struct identity *who, uint32_t flags)
+static err_t check_access(struct inode *inode, const struct identity *who, uint32_t flags)
 {
     if (flags & OPEN_NAME_ONLY)
         return E_OK;
     if (flags & OPEN_READ || !(flags & OPEN_WRITE))
-        TRY(node_permits(node, who, ACCESS3_READ));
+        TRY(inode_permits(inode, who, ACCESS3_READ));
     if (!(flags & OPEN_WRITE))
         return E_OK;
     if (the_record->flags & NET_MOUNT_READ_ONLY)
         return E_ACCESS;
-    if (node->attributes.uid == who->uid)
+    if (inode->attributes.uid == who->uid)
         return E_OK;
-    return node_permits(node, who, ACCESS3_MODIFY | ACCESS3_EXTEND);
+    return inode_permits(inode, who, ACCESS3_MODIFY | ACCESS3_EXTEND);
 }
 
-static err_t check_file(struct node *node, const struct identity *who, const struct saved_net_file *saved)
+static err_t check_file(struct inode *inode, const struct identity *who, const struct saved_net_file *saved)
 {
-    if (node->attributes.fileid != saved->id.inode || kind_of_type(node->attributes.type) != saved->kind)
+    if (inode->attributes.fileid != saved->id.inode || kind_of_type(inode->attributes.type) != saved->kind)
         return E_STALE;
-    return check_access(node, who, saved->flags);
+    return check_access(inode, who, saved->flags);
 }
 
-static err_t give_file(struct node *node, const struct client *client, const struct saved_net_file *saved,
+static err_t give_file(struct inode *inode, const struct client *client, const struct saved_net_file *saved,
                        struct capture_load_out *out)
 {
-    struct opened *o = opened_create(node, client, saved->flags);
+    struct opened *o = opened_create(inode, client, saved->flags);
     if (!o)
         return E_NO_MEMORY;
     o->position = saved->position;
     o->own_bytes = saved->bytes;
-    o->errors_at_sync = node->write_errors;
+    o->errors_at_sync = inode->write_errors;
     memcpy(o->listing.verifier, saved->verifier, sizeof saved->verifier);
     out->made_give = true;
     return opened_give(o, &out->made);
@@ -143,7 +143,7 @@ static err_t load_file(struct request *r, const struct capture_load_in *in, stru
 {
     struct saved_net_file saved;
     struct client client = {.user = badge_user(r->badge)};
-    struct node *node;
+    struct inode *inode;
     if (in->record_length != sizeof saved || (r->badge && !(r->badge & BADGE_USER_ROLE)))
         return E_BAD_MESSAGE;
     memcpy(&saved, in->record, sizeof saved);
@@ -154,11 +154,11 @@ static err_t load_file(struct request *r, const struct capture_load_in *in, stru
     if (mount_await())
         return E_UNREACHABLE;
     TRY(site_identity(client.user, &client.who));
-    TRY(handles_find(&(nfs_fh3){{saved.id.handle_bytes, (char *)saved.id.handle}}, saved.path, client.who, &node));
-    err_t err = check_file(node, client.who, &saved);
+    TRY(handles_find(&(nfs_fh3){{saved.id.handle_bytes, (char *)saved.id.handle}}, saved.path, client.who, &inode));
+    err_t err = check_file(inode, client.who, &saved);
     if (!err && in->what == SAVED_NET_FILE)
-        err = give_file(node, &client, &saved, out);
-    node_release(node);
+        err = give_file(inode, &client, &saved, out);
+    inode_release(inode);
     return err;
 }
 

@@ -89,12 +89,12 @@ static err_t on_allocate(struct request *r, const struct file_allocate_in *in, s
 
 /* ---- directories ---- */
 
-/* With the file's gate. Each entry ends with `inode_bytes` of its inode number. */
+/* With the file's mutex. Each entry ends with `inode_bytes` of its inode number. */
 static err_t pack_entries(struct opened *o, uint32_t inode_bytes, char *to, uint32_t *bytes, uint64_t *position)
 {
     const struct listed *entries;
     uint32_t count;
-    TRY(listing_read(&o->listing, o->node, o->who, *position, &entries, &count));
+    TRY(listing_read(&o->listing, o->inode, o->who, *position, &entries, &count));
     for (uint32_t i = 0; i < count; i++) {
         const uint32_t head[] = {entries[i].kind, (uint32_t)strlen(entries[i].name)}, padded = (head[1] + 3) & ~3u;
         if (*bytes + sizeof head + padded + inode_bytes > FILE_LIST_ENTRIES_MAX)
@@ -112,12 +112,12 @@ static err_t list(struct request *r, uint32_t inode_bytes, uint32_t *bytes_out, 
 {
     struct opened *o = file_of(r);
     TRY(check_opened(r));
-    TRY(node_is_directory(o->node) ? gate_enter(&o->gate) : E_NOT_DIRECTORY);
+    TRY(inode_is_directory(o->inode) ? mutex_lock(&o->mutex) : E_NOT_DIRECTORY);
     *bytes_out = 0;
     const err_t err = pack_entries(o, inode_bytes, worker_of(r)->scratch, bytes_out, position);
-    gate_leave(&o->gate);
+    mutex_unlock(&o->mutex);
     if (!err)
-        events_of_use(o->node, IN_ACCESS);
+        events_of_use(o->inode, IN_ACCESS);
     return err;
 }
 
@@ -138,7 +138,7 @@ static err_t give_path(struct request *r, const char **path_out, uint32_t *bytes
     char *path = worker_of(r)->scratch;
     if ((file_of(r)->flags & OPEN_BIND_SITE_PATH) != OPEN_BIND_SITE_PATH || !*mount_client_site_path(path))
         strcpy(path, mount_path);
-    const err_t err = names_append_path(file_of(r)->node, path, FILE_PATH_PATH_MAX + 1);
+    const err_t err = names_append_path(file_of(r)->inode, path, FILE_PATH_PATH_MAX + 1);
     *path_out = err ? "" : path;
     *bytes_out = (uint32_t)strlen(*path_out);
     return err;
@@ -146,15 +146,15 @@ static err_t give_path(struct request *r, const char **path_out, uint32_t *bytes
 
 static err_t on_path(struct request *r, const struct file_path_in *in, struct file_path_out *out)
 {
-    if (!node_is_directory(file_of(r)->node))
+    if (!inode_is_directory(file_of(r)->inode))
         return E_NOT_DIRECTORY;
     return give_path(r, &out->path, &out->path_length);
 }
 
 static err_t on_name(struct request *r, const struct file_name_in *in, struct file_name_out *out)
 {
-    const fattr3 *a = &file_of(r)->node->attributes;
-    *out = (struct file_name_out){.device = the_mount.device, .inode = inode_of(a->fsid, a->fileid)};
+    const fattr3 *a = &file_of(r)->inode->attributes;
+    *out = (struct file_name_out){.device = the_mount.device, .inode = inode_number_of(a->fsid, a->fileid)};
     const err_t err = give_path(r, &out->path, &out->path_length);
     return err == E_NO_ENTRY ? E_OK : err;
 }
@@ -165,7 +165,7 @@ static err_t on_stat(struct request *r, const struct file_stat_in *in, struct fi
 {
     struct file_attributes a;
     const struct client client = client_of(r);
-    TRY(file_describe(file_of(r)->node, &client, &a));
+    TRY(file_describe(file_of(r)->inode, &client, &a));
     *out = (struct file_stat_out){a.kind, a.mode, a.bytes, a.modified_ns, a.inode};
     return E_OK;
 }
@@ -175,14 +175,14 @@ static err_t on_attributes(struct request *r, const struct file_attributes_in *i
     const struct client client = client_of(r);
     void *attributes = worker_of(r)->scratch;
     *out = (struct file_attributes_out){attributes, sizeof(struct file_attributes)};
-    return file_describe(file_of(r)->node, &client, attributes);
+    return file_describe(file_of(r)->inode, &client, attributes);
 }
 
 static err_t on_change(struct request *r, const struct file_change_in *in, struct file_change_out *out)
 {
     const struct client client = client_of(r);
     TRY(begin_change(r));
-    return file_change_attributes(file_of(r)->node, &client, in->which, VFS_VALUES_OF(in));
+    return file_change_attributes(file_of(r)->inode, &client, in->which, VFS_VALUES_OF(in));
 }
 
 static err_t on_xattr(struct request *r, const struct file_xattr_in *in, struct file_xattr_out *out)
@@ -190,7 +190,7 @@ static err_t on_xattr(struct request *r, const struct file_xattr_in *in, struct 
     struct vfs_xattr_call call = VFS_XATTR_CALL_OF(in, file_of(r)->user, worker_of(r)->scratch);
     if (vfs_xattr_changes(in->action))
         TRY(begin_change(r));
-    TRY(acls_xattr(file_of(r)->node, file_of(r)->who, &call));
+    TRY(acls_xattr(file_of(r)->inode, file_of(r)->who, &call));
     *out = (struct file_xattr_out){call.result, call.result_bytes};
     return E_OK;
 }
@@ -199,7 +199,7 @@ static err_t on_flags(struct request *r, const struct file_flags_in *in, struct 
 {
     struct opened *o = file_of(r);
     uint32_t mask = in->mask & (OPEN_APPEND | OPEN_DIRECT);
-    if (node_is_directory(o->node))
+    if (inode_is_directory(o->inode))
         mask |= in->mask & OPEN_TASK_OUTPUT;
     out->flags = o->flags = (o->flags & ~mask) | (in->value & mask);
     return E_OK;

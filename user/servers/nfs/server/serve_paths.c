@@ -25,9 +25,9 @@ static struct opened *opened_of_badge(uint64_t badge)
 err_t directory_of_badge(const struct request *r, uint64_t badge, uint64_t *id_out)
 {
     const struct opened *o = opened_of_badge(badge);
-    if (!o || !node_is_directory(o->node))
+    if (!o || !inode_is_directory(o->inode))
         return E_NOT_DIRECTORY;
-    *id_out = id_of_node(o->node);
+    *id_out = id_of_inode(o->inode);
     worker_of(r)->bind |= o->flags & (OPEN_BIND_BITS | OPEN_TASK_OUTPUT);
     walk_of(r)->is_read_only |= (o->flags & OPEN_BIND_READ_ONLY) != 0;
     return E_OK;
@@ -71,16 +71,16 @@ err_t opened_give(struct opened *o, handle_t *handle_out)
     return E_NO_MEMORY;
 }
 
-static err_t give_opened(struct request *r, struct node *node, uint32_t flags, handle_t *handle_out)
+static err_t give_opened(struct request *r, struct inode *inode, uint32_t flags, handle_t *handle_out)
 {
-    struct opened *o = opened_create(node, &walk_of(r)->client, (flags & ~OPEN_PROGRAM) | worker_of(r)->bind);
+    struct opened *o = opened_create(inode, &walk_of(r)->client, (flags & ~OPEN_PROGRAM) | worker_of(r)->bind);
     if (!o)
         return E_NO_MEMORY;
     worker_of(r)->file = o;
     if (!(flags & OPEN_NAME_ONLY))
-        events_of_use(node, IN_OPEN);
+        events_of_use(inode, IN_OPEN);
     if (walk_of(r)->has_truncated)
-        events_of_use(node, IN_MODIFY);
+        events_of_use(inode, IN_MODIFY);
     return opened_give(o, handle_out);
 }
 
@@ -94,16 +94,16 @@ static uint32_t without_bind(const struct request *r, uint32_t flags)
 static err_t on_open(struct request *r, const struct directory_open_at_in *in, struct directory_open_at_out *out)
 {
     struct vfs_path path;
-    struct node *node;
+    struct inode *inode;
     TRY(path_of(r, in->directory, in->path, in->follow, &path));
-    TRY(paths_open(walk_of(r), &path, without_bind(r, in->flags), in->mode, &node));
+    TRY(paths_open(walk_of(r), &path, without_bind(r, in->flags), in->mode, &inode));
     *out = (struct directory_open_at_out){
-        .file_give = true, .kind = kind_of_type(node->attributes.type), .bytes = node->bytes};
+        .file_give = true, .kind = kind_of_type(inode->attributes.type), .bytes = inode->bytes};
     if (out->kind == FILE_PIPE && !(in->flags & OPEN_NAME_ONLY))
         return E_NODE_BOUND; /* the caller itself must wait for the other end */
     if (out->kind == FILE_SOCKET && !(in->flags & OPEN_NAME_ONLY))
-        return special_open_socket(walk_of(r), node, &out->file);
-    return give_opened(r, node, in->flags, &out->file);
+        return special_open_socket(walk_of(r), inode, &out->file);
+    return give_opened(r, inode, in->flags, &out->file);
 }
 
 static err_t on_reopen(struct request *r, const struct directory_reopen_in *in, struct directory_reopen_out *out)
@@ -111,11 +111,11 @@ static err_t on_reopen(struct request *r, const struct directory_reopen_in *in, 
     const struct opened *o = opened_of_badge(vfs_badge_of(r, in->opened));
     if (!o)
         return E_SYMLINK;
-    if (o->node->attributes.type != NF3REG)
+    if (o->inode->attributes.type != NF3REG)
         return E_NOT_SUPPORTED;
-    TRY(paths_reopen(walk_of(r), o->node, without_bind(r, in->flags | (o->flags & OPEN_BIND_BITS))));
-    *out = (struct directory_reopen_out){.file_give = true, .kind = FILE_REGULAR, .bytes = o->node->bytes};
-    return give_opened(r, o->node, in->flags, &out->file);
+    TRY(paths_reopen(walk_of(r), o->inode, without_bind(r, in->flags | (o->flags & OPEN_BIND_BITS))));
+    *out = (struct directory_reopen_out){.file_give = true, .kind = FILE_REGULAR, .bytes = o->inode->bytes};
+    return give_opened(r, o->inode, in->flags, &out->file);
 }
 
 err_t directory_walk(struct request *r, struct vfs_path *path, uint64_t top, struct vfs_stop *stop_out)
@@ -130,7 +130,7 @@ err_t directory_walk(struct request *r, struct vfs_path *path, uint64_t top, str
 
 err_t directory_handle(struct request *r, uint64_t id, handle_t *handle_out)
 {
-    return give_opened(r, node_of_id(id), OPEN_NAME_ONLY, handle_out);
+    return give_opened(r, inode_of_id(id), OPEN_NAME_ONLY, handle_out);
 }
 
 static err_t on_attributes(struct request *r, const struct directory_attributes_at_in *in,
@@ -209,13 +209,13 @@ static err_t on_readlink(struct request *r, const struct directory_readlink_at_i
 static err_t on_xattr(struct request *r, const struct directory_xattr_at_in *in, struct directory_xattr_at_out *out)
 {
     struct vfs_path path;
-    struct node *node;
+    struct inode *inode;
     TRY(path_of(r, in->directory, in->path, in->follow, &path));
-    TRY(paths_find(walk_of(r), &path, &node));
+    TRY(paths_find(walk_of(r), &path, &inode));
     struct vfs_xattr_call call = VFS_XATTR_CALL_OF(in, walk_of(r)->client.user, worker_of(r)->scratch);
     if (vfs_xattr_changes(in->action))
         return E_INVALID;
-    TRY(acls_xattr(node, walk_of(r)->client.who, &call));
+    TRY(acls_xattr(inode, walk_of(r)->client.who, &call));
     *out = (struct directory_xattr_at_out){call.result, call.result_bytes};
     return E_OK;
 }
@@ -225,11 +225,11 @@ static err_t on_space(struct request *r, const struct names_space_in *in, struct
     SCOPED_CALL call = NULL;
     struct walk *w = walk_of(r);
     struct vfs_path path;
-    struct node *node;
+    struct inode *inode;
     FSSTAT3res result;
     TRY(path_of(r, HANDLE_NONE, in->path, true, &path));
-    TRY(paths_find(w, &path, &node));
-    TRY(node_call(node, w->client.who, &nfs_FSSTAT, &(FSSTAT3args){handle_of(node)}, &call, &result));
+    TRY(paths_find(w, &path, &inode));
+    TRY(inode_call(inode, w->client.who, &nfs_FSSTAT, &(FSSTAT3args){handle_of(inode)}, &call, &result));
     const FSSTAT3resok *ok = &result.FSSTAT3res_u.resok;
     *out = (struct names_space_out){ok->tbytes, ok->abytes, ok->tfiles, ok->afiles, w->is_read_only};
     return E_OK;
@@ -238,22 +238,22 @@ static err_t on_space(struct request *r, const struct names_space_in *in, struct
 static err_t on_find(struct request *r, const struct special_find_at_in *in, struct special_find_at_out *out)
 {
     struct vfs_path path;
-    struct node *node;
+    struct inode *inode;
     TRY(path_of(r, in->directory, in->path, in->follow, &path));
-    TRY(paths_find(walk_of(r), &path, &node));
-    if (node->attributes.type != NF3FIFO)
+    TRY(paths_find(walk_of(r), &path, &inode));
+    if (inode->attributes.type != NF3FIFO)
         return E_NODE_BOUND;
     out->proxy_give = true;
-    return special_proxy_of(walk_of(r), node, &out->proxy);
+    return special_proxy_of(walk_of(r), inode, &out->proxy);
 }
 
 static err_t on_watch(struct request *r, const struct inotify_watch_at_in *in, struct inotify_watch_at_out *out)
 {
     struct vfs_path path;
-    struct node *node;
+    struct inode *inode;
     TRY(path_of(r, in->directory, in->path, in->follow, &path));
-    TRY(paths_find(walk_of(r), &path, &node));
-    return watches_add(walk_of(r), node, in, &out->watch);
+    TRY(paths_find(walk_of(r), &path, &inode));
+    return watches_add(walk_of(r), inode, in, &out->watch);
 }
 
 static err_t on_resume(struct request *r, const struct inotify_resume_in *in, struct inotify_resume_out *out)

@@ -1,4 +1,4 @@
-/* Between the files that connect the NFS client to Shoal. Handlers run with the client's mutex. */
+/* Between the files that connect the NFS client to Shoal. Handlers run with the global mutex. */
 #pragma once
 
 #include <idl/capture.h>
@@ -80,13 +80,13 @@ handle_t name_space(void); /* of this node, with the admin role. It lasts until 
 /* Takes on the watches that the name space has for this mount. */
 err_t watches_load(void);
 /* Blocks. */
-err_t watches_add(struct walk *w, struct node *node, const struct inotify_watch_at_in *in, uint32_t *watch_out);
+err_t watches_add(struct walk *w, struct inode *inode, const struct inotify_watch_at_in *in, uint32_t *watch_out);
 
 /* special.c. All block. */
 /* A handle to the proxy of a named pipe or a socket, with the access that the server grants to the walk's user. */
-err_t special_proxy_of(const struct walk *w, struct node *node, handle_t *proxy_out);
+err_t special_proxy_of(const struct walk *w, struct inode *inode, handle_t *proxy_out);
 /* E_NO_DEVICE: no socket of this node is bound to it. */
-err_t special_open_socket(const struct walk *w, struct node *node, handle_t *socket_out);
+err_t special_open_socket(const struct walk *w, struct inode *inode, handle_t *socket_out);
 /* Makes the name of a socket. */
 err_t special_bind(struct walk *w, const struct vfs_path *path, uint32_t mode, handle_t socket);
 
@@ -106,7 +106,7 @@ uint64_t pages_lend(struct pages *p, handle_t reply, uint64_t until_ns);
 void pages_recall(struct pages *p); /* accepts NULL */
 void pages_recall_all(void);
 /* The serial of the Memory that shared mappings of the file show, or 0. */
-uint64_t mappings_shared_serial(const struct node *node);
+uint64_t mappings_shared_serial(const struct inode *inode);
 bool mappings_have(uint64_t serial);
 /* Blocks. Writes the stores of all shared mappings back. */
 void mappings_flush(void);

@@ -1,7 +1,7 @@
 /* inotify.msg, and the reports to the node's name space. client/events.h has the rules.
  *
  * Nobody tells this process that a watch has ended. So it reads the name space's watches anew from time to time, which
- * costs less than the calls in between. The name space never waits for this process, so calls keep the mutex. */
+ * costs less than the calls in between. The name space never waits for this process, so calls keep the global mutex. */
 #include <abi/roles.h>
 #include <base/compare.h>
 #include <os/service.h>
@@ -55,13 +55,13 @@ void host_report_event(const struct file_event *event)
     count_call();
 }
 
-err_t watches_add(struct walk *w, struct node *node, const struct inotify_watch_at_in *in, uint32_t *watch_out)
+err_t watches_add(struct walk *w, struct inode *inode, const struct inotify_watch_at_in *in, uint32_t *watch_out)
 {
-    const struct file_key key = events_key(node);
+    const struct file_key key = events_key(inode);
     uint32_t mask = in->mask;
-    TRY(vfs_watch_check(0, &(struct vfs_node){.kind = kind_of_type(node->attributes.type)}, &mask));
-    if (node->attributes.type != NF3LNK)
-        TRY(node_permits(node, w->client.who, ACCESS3_READ));
+    TRY(vfs_watch_check(0, &(struct vfs_node){.kind = kind_of_type(inode->attributes.type)}, &mask));
+    if (inode->attributes.type != NF3LNK)
+        TRY(inode_permits(inode, w->client.who, ACCESS3_READ));
     count_call();
     if (!events_want(key.id, mask))
         return E_FULL;

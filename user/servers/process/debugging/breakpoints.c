@@ -10,6 +10,8 @@
 #include "debuggers.h"
 #include "lasting.h"
 
+#include <base/assert.h>
+
 #define BREAKPOINTS_MAX         2048u
 #define BREAKPOINTS_OF_USER_MAX (BREAKPOINTS_MAX / 2)
 #define TRAP_INSTRUCTION        0xcc
@@ -28,6 +30,7 @@ static struct {
 
 static void remember(struct breakpoint added)
 {
+    ASSERT(added.original != TRAP_INSTRUCTION); /* or removing it would leave a trap */
     uint32_t of_user = 0;
     for (uint32_t i = 0; i < table->count; i++)
         if (table->at[i].debugger->user == added.debugger->user)
@@ -84,6 +87,7 @@ void breakpoints_process_ended(const struct child *c)
 void breakpoints_recover(void)
 {
     table = lasting_map(LASTING_BREAKPOINTS, sizeof *table);
+    ASSERT(table->count <= BREAKPOINTS_MAX);
     for (; table->count; table->count--) {
         struct breakpoint *b = &table->at[table->count - 1];
         b->process = child_by_serial(b->serial);

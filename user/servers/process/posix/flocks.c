@@ -8,6 +8,7 @@
 #include "lasting.h"
 #include "process.h"
 
+#include <base/assert.h>
 #include <base/hash_table.h>
 #include <base/try.h>
 #include <idl/fs.h>
@@ -48,6 +49,7 @@ static struct flock_entry *find(uint64_t badge)
 
 static void forget(struct flock_entry *entry)
 {
+    ASSERT(entry->taker);
     hash_remove(&by_badge, &entry->link);
     *entry = (struct flock_entry){.link.next = first_free};
     first_free = &entry->link;
@@ -145,6 +147,7 @@ static struct flock_entry *add_entry(uint64_t badge)
         first_free = entry->link.next;
     else if (table->end < capacity)
         entry = &table->entries[table->end++];
+    ASSERT(!find(badge) && table->end <= capacity && !(entry && entry->taker));
     if (entry)
         hash_insert(&by_badge, &entry->link, badge);
     return entry;

@@ -34,11 +34,12 @@ static struct assignment assignment_of(const char *word)
 {
     const char *key = key_of(word), *rest = word + strlen(key);
     const bool has_sign = rest[0] && rest[0] != '=';
-    if (rest[has_sign] != '=')
+    const char *equals = has_sign ? rest + 1 : rest;
+    if (*equals != '=')
         slurm_die("Invalid input: %s", word);
     if (has_sign && !means(key, "Nodes", 4))
         slurm_die("%s is not supported: only Nodes takes += and -=", word);
-    return (struct assignment){key, rest + has_sign + 1, has_sign ? rest[0] : 0};
+    return (struct assignment){key, equals + 1, has_sign ? rest[0] : 0};
 }
 
 static const char *in_lower_case(const char *text)

@@ -4,8 +4,7 @@
 #include "fields.h"
 
 #include <abi/roles.h>
-
-#define DAY_S 86400u
+#include <base/time_units.h>
 
 enum {
     ACCOUNT,
@@ -136,7 +135,7 @@ static void add_account(const struct slurm_row *row, void *context)
 static void print_user(const char *user, const char *wanted_accounts, bool has_associations)
 {
     const struct slurm_query query = {
-        .states = STATES_ALL, .users = user, .since_s = (uint64_t)time(NULL) - DAY_S, .skips_details = true};
+        .states = STATES_ALL, .users = user, .since_s = (uint64_t)time(NULL) - S_PER_DAY, .skips_details = true};
     const char *accounts = user;
     if (has_associations)
         slurm_rows_each(&query, add_account, &accounts);

@@ -114,7 +114,9 @@ static void add_dependency(struct sched_draft *draft, const char *text, bool is_
         kind++;
     if (!kind->name && (text[0] < '0' || text[0] > '9'))
         dependency_fails("invalid dependency", text);
-    for (parts += kind->name != NULL; *parts; parts++)
+    if (kind->name)
+        parts++;
+    for (; *parts; parts++)
         add_target(draft, kind->name ? kind->option : "after-any", *parts, is_array);
 }
 

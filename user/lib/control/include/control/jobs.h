@@ -78,6 +78,10 @@ err_t control_job_nodes(struct control *c, enum job_intent intent, struct contro
 const struct job_node_row *control_job_node(const struct control_job_nodes *nodes, uint32_t node);
 /* `changes` ends with NULL; each is KEY=VALUE or KEY-. */
 err_t control_node_label(struct control *c, const char *node, char *const *changes);
+/* The scheduler learns of a new node a moment after it has joined. */
+bool control_job_node_is_known(struct control *c, uint32_t node);
+/* Whether the job makes no progress until /data has space, or is available again. */
+bool control_job_awaits_storage(struct control *c, const struct job_row *job);
 
 /* ---- job_list.c ---- */
 

@@ -6,8 +6,6 @@
 #include <sched/node_ranges.h>
 
 /* cluster_node.state */
-enum control_node_state { CONTROL_NODE_UP = 1, CONTROL_NODE_REMOVED = 3 };
-
 /* All known nodes, also the removed ones, by rising number. Zeroed, it is empty. */
 struct control_nodes {
     struct cluster_node *rows; /* which the owner frees */

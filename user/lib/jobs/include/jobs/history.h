@@ -56,8 +56,6 @@ struct history_query {
 
 /* Visits the jobs that match, and others of their groups, in order of id. `visit` may narrow the query or end it. */
 int history_search(const struct history_query *query, history_job_visit *visit, void *context);
-/* All of them, in order of id. */
-int history_jobs(history_job_visit *visit, void *context);
 /* The numbers of the groups that have jobs, in any order. */
 int history_groups(int (*visit)(uint64_t group, void *context), void *context);
 /* These two return ENOENT if there is none. */

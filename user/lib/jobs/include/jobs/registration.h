@@ -8,8 +8,6 @@
 #define REGISTRATION_FORMAT  REGISTRATION_PREFIX "%u"
 #define REGISTRATION_VERSION 1u
 #define OBSTACLE_BYTES       96u
-/* A warning in a node's log that begins like this becomes an event. */
-#define OBSTACLE_LOG_PREFIX "jobs: this node cannot start "
 
 struct registration {
     uint32_t version, cpus;

@@ -43,7 +43,7 @@ _Static_assert(sizeof(struct step_record) == 256, "a stored format");
 
 struct step_list {
     struct step_record *records;
-    size_t count, capacity;
+    size_t count;
 };
 
 /* The job's own programs write records, so check each before its use. */

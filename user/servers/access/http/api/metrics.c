@@ -5,6 +5,7 @@
 
 #include <abi/bond_link.h>
 #include <base/mac_text.h>
+#include <base/time_units.h>
 #include <control/disk_health.h>
 #include <control/jobs.h>
 #include <control/node.h>
@@ -21,7 +22,6 @@
 #include <yyjson.h>
 
 enum { STATUS_CODES = 600, RAFT_LEADER = 4, JOBS_LABELLED_MAX = 200 };
-#define NS_PER_S 1e9
 
 static _Atomic uint64_t responses[STATUS_CODES];
 
@@ -76,10 +76,10 @@ static void write_machine(struct page *p)
     os_control(os_startup_handle(STARTUP_SYSTEM), OP_SYSTEM_INFO, (uint64_t)&m, 0, 0, 0);
     family(p, "build_info", "The version that this node runs.");
     SAMPLE(p, 1, "version", m.version);
-    METRIC(p, "uptime_seconds", shoal_now_ns() / NS_PER_S, "Time since this node booted.");
-    METRIC(p, "time_seconds", os_clock(CLOCK_ID_REALTIME_NS) / NS_PER_S, "This node's clock, since 1970.");
+    METRIC(p, "uptime_seconds", shoal_now_ns() / (double)NS_PER_S, "Time since this node booted.");
+    METRIC(p, "time_seconds", os_clock(CLOCK_ID_REALTIME_NS) / (double)NS_PER_S, "This node's clock, since 1970.");
     METRIC(p, "cpus", m.cpus, "Running CPUs.");
-    METRIC(p, "cpu_idle_seconds_total", m.idle_ns / NS_PER_S, "Idle time, summed over CPUs.");
+    METRIC(p, "cpu_idle_seconds_total", m.idle_ns / (double)NS_PER_S, "Idle time, summed over CPUs.");
     METRIC(p, "memory_bytes", m.usable_bytes, "Usable memory.");
     METRIC(p, "memory_free_bytes", m.free_bytes, "Free memory.");
     METRIC(p, "certificate_expiry_seconds", tls_expiry_s(),
@@ -98,7 +98,7 @@ static void write_clock(struct page *p, handle_t cluster)
     const bool answers = !control_clock_read(cluster, 0, 1, &clock);
     METRIC(p, "clock_synchronized", answers && clock.source != CLOCK_SOURCE_HARDWARE,
            "Whether the clock follows an NTP server or the cluster.");
-    METRIC(p, "clock_offset_seconds", -(double)clock.offset_ns / NS_PER_S,
+    METRIC(p, "clock_offset_seconds", -(double)clock.offset_ns / (double)NS_PER_S,
            "How far the clock was ahead of its source at the last reading.");
 }
 
@@ -176,11 +176,11 @@ static void write_nodes(struct page *p, handle_t cluster)
     (void)control_nodes_read(cluster, api_deadline(), &nodes);
     family(p, "node_up", "Whether this node hears from a member.");
     for (const struct cluster_node *n = nodes.rows; n < nodes.rows + nodes.count; n++)
-        if (n->state != CONTROL_NODE_REMOVED)
-            SAMPLE(p, n->state == CONTROL_NODE_UP, "node", utoa(n->node, number, 10), "name", n->name);
+        if (n->state != CLUSTER_NODE_REMOVED)
+            SAMPLE(p, n->state == CLUSTER_NODE_UP, "node", utoa(n->node, number, 10), "name", n->name);
     family(p, "node_log_failing", "Whether a member's log disk fails, stalls or is missing.");
     for (const struct cluster_node *n = nodes.rows; n < nodes.rows + nodes.count; n++)
-        if (n->state != CONTROL_NODE_REMOVED)
+        if (n->state != CLUSTER_NODE_REMOVED)
             SAMPLE(p, n->log_failing, "node", utoa(n->node, number, 10), "name", n->name);
     free(nodes.rows);
 }
@@ -434,7 +434,8 @@ static void write_disks(struct page *p, yyjson_val *disks)
     yyjson_arr_iter each = yyjson_arr_iter_with(disks);
     for (yyjson_val *disk = yyjson_arr_iter_next(&each); disk; disk = yyjson_arr_iter_next(&each)) {
         const bool warns = strcmp(text_of(disk, "health"), "warning") == 0;
-        warning += warns;
+        if (warns)
+            warning++;
         if (strcmp(text_of(disk, "health"), "unknown") != 0)
             write_disk_sample(p, disk, warns);
     }

@@ -17,7 +17,8 @@ static char *relax_number(char *number)
 {
     char *last = number + strspn(number, "0123456789+-.eE") - 1;
     const bool is_negative = *number == '-';
-    for (char *digit = number + is_negative; digit[0] == '0' && isdigit((unsigned char)digit[1]); digit++) {
+    for (char *digit = is_negative ? number + 1 : number; digit[0] == '0' && isdigit((unsigned char)digit[1]);
+         digit++) {
         *digit = is_negative ? '-' : ' ';
         *number++ = ' ';
     }

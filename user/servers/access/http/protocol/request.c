@@ -26,8 +26,10 @@ static struct exchange *exchange_of(llhttp_t *parser)
 static int on_url(llhttp_t *parser, const char *at, size_t bytes)
 {
     struct exchange *x = exchange_of(parser);
-    return append(x->url, sizeof x->url, at, bytes) || refuse(x, 414, "the URL exceeds %d bytes", URL_BYTES_MAX) ? 0
-                                                                                                                 : -1;
+    if (append(x->url, sizeof x->url, at, bytes))
+        return 0;
+    refuse(x, 414, "the URL exceeds %d bytes", URL_BYTES_MAX);
+    return -1;
 }
 
 static int on_header_name(llhttp_t *parser, const char *at, size_t bytes)

@@ -147,6 +147,7 @@ err_t reservations_admit_fault(const struct file *file, uint64_t offset, bool is
 err_t reservation_make(struct file *file, uint64_t opener, uint64_t bytes, bool is_limited)
 {
     struct fs *fs = file->fs;
+    ASSERT(opener != 0); /* 0 stands for no reservation */
     const uint64_t more = minus(bytes, reservation_left(file));
     if (!more)
         return E_OK;
@@ -167,6 +168,7 @@ err_t reservation_make(struct file *file, uint64_t opener, uint64_t bytes, bool 
 
 void reservation_end(struct file *file)
 {
+    ASSERT(file->reservation.opener == 0 || file->fs->space->reserving_files > 0);
     if (file->reservation.opener != 0)
         file->fs->space->reserving_files--;
     file->reservation = (struct reservation){0};

@@ -56,6 +56,8 @@ struct question {
 /* Adds the stores that give no numbers to `absent`. Returns whether all have answered. */
 static bool ask(struct fs *fs, struct user_range users, struct array *absent, struct array *charges, bool *is_counting)
 {
+    ASSERT(
+        can_do_without(&fs->roster->current, array_slice(absent))); /* rule 1: each inode has a replica to count it */
     struct buffer *body = buffer_join(SLICE_OF(users), array_slice(absent));
     struct array questions = {0};
     struct event answered = {0};

@@ -67,7 +67,8 @@ err_t commit_end(struct file *file, err_t err, bool maybe_applied)
     count_buffered(file);
     if (err && file->commit_at && !(err == TERM_ENDED && file->can_withdraw)) {
         if (err == TERM_ENDED) {
-            host_log_warning(file->fs, "writes were lost: another node needed them before they could be committed");
+            host_log_event(file->fs, LOG_EVENT_WRITES_LOST, LOG_SEVERITY_WARNING,
+                           "writes were lost: another node needed them before they could be committed");
             err = E_IO;
         }
         file->failures++;

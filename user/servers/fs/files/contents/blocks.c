@@ -34,7 +34,8 @@ struct block *blocks_find(const struct file *file, uint64_t index)
 static struct block *insert(struct file *file, uint64_t index, bool fills_hole)
 {
     const struct block empty = {.index = index, .fills_hole = fills_hole};
-    file->counts.holes += fills_hole;
+    if (fills_hole)
+        file->counts.holes++;
     return array_insert(&file->blocks, position_after(file, index) * sizeof empty, SLICE_OF(empty));
 }
 

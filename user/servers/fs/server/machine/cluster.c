@@ -16,8 +16,6 @@
 #define ANY_REVISION UINT64_MAX
 #define SERVICE      os_startup_handle(STARTUP_CLUSTER), os_deadline_ms(5000)
 
-enum { NODE_UP = 1, NODE_REMOVED = 3 };
-
 static uint32_t node_count;
 
 static err_t learn_own_number(void)
@@ -52,7 +50,7 @@ static err_t read_nodes(struct array *rows)
     } while (length && next > position);
     node_count = 0;
     EACH (const struct cluster_node, row, *rows) {
-        if (row->node && row->state != NODE_REMOVED)
+        if (row->node && row->state != CLUSTER_NODE_REMOVED)
             node_count++;
     }
     return E_OK;
@@ -69,9 +67,9 @@ err_t host_nodes(struct fs *fs, struct array *node_states)
     err_t err = read_nodes(&rows);
     EACH (const struct cluster_node, row, rows) {
         struct node_state state = {.node = row->node,
-                                   .up = row->state == NODE_UP,
-                                   .drained = strncmp(row->note, "drained", strlen("drained")) == 0,
-                                   .removed = row->state == NODE_REMOVED,
+                                   .up = row->state == CLUSTER_NODE_UP,
+                                   .drained = CLUSTER_NOTE_IS(row, CLUSTER_NOTE_DRAINED),
+                                   .removed = row->state == CLUSTER_NODE_REMOVED,
                                    .boot = row->boot_id[0]};
         if (row->node)
             array_add(node_states, SLICE_OF(state));
@@ -88,7 +86,7 @@ err_t cluster_find_peer(uint32_t node, struct peer_address *address)
     uint32_t length;
     *address = (struct peer_address){0};
     if (!UNLOCKED(os_nodes_page(SERVICE, node, NULL, rows, sizeof rows, &length)) && length && rows[0].node == node &&
-        rows[0].state == NODE_UP)
+        rows[0].state == CLUSTER_NODE_UP)
         *address = (struct peer_address){__builtin_bswap32(rows[0].ipv4), rows[0].boot_id[0]};
     return address->ipv4 ? E_OK : E_UNREACHABLE;
 }
@@ -135,12 +133,6 @@ err_t host_roster_put(struct fs *fs, struct slice roster, uint64_t if_revision)
         UNLOCKED(cluster_put_large(SERVICE, if_revision, 0, 0, ROSTER_KEY, lent.handle, 0, roster.bytes, NULL, NULL));
     os_memory_destroy(&lent);
     return err;
-}
-
-/* The node server has a higher level and cannot be called. It finds the line in the log (node/observe.c). */
-void host_report(struct fs *fs, const char *kind, const char *text)
-{
-    host_log_warning(fs, "%s: %s", kind, text);
 }
 
 void host_share_refused(struct fs *fs, uint32_t user, const char *resource)

@@ -219,14 +219,14 @@ uint64_t host_random(void)
     return value;
 }
 
-void host_log_at(struct fs *fs, enum log_severity severity, const char *format, ...)
+void host_log_event(struct fs *fs, enum log_event event, enum log_severity severity, const char *format, ...)
 {
     char line[200];
     va_list arguments;
     va_start(arguments, format);
     base_vformat(line, sizeof line, format, arguments);
     va_end(arguments);
-    os_log_at(severity, "fs: %s", line);
+    os_log_event(event, severity, "fs: %s", line);
 }
 
 /* Tasks run one at a time and may yield inside SQLite, so it must not take mutexes. */

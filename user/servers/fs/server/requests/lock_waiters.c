@@ -70,6 +70,7 @@ static void unlist(struct waiter **link)
 {
     const struct waiter *w = *link;
     struct waiter *successor = w->is_first ? next_in_line(w, w->next) : NULL;
+    ASSERT(!successor || !successor->is_first); /* a line has one first */
     if (successor)
         successor->is_first = true;
     *link = w->next;
@@ -135,6 +136,7 @@ static err_t acquire(struct waiter *w)
 static void waiter_task(void *argument)
 {
     struct waiter *w = argument, **link = &waiters;
+    ASSERT(!w->thread); /* a waiter gets one task */
     w->thread = os_self()->handle;
     const err_t err = acquire(w);
     while (*link != w)

@@ -135,7 +135,8 @@ void badge_release(uint64_t badge)
         lockers_remove(found->opener.user);
     (void)events_after(E_OK, &found->opener, vfs_mask_of_close(found->opener.flags));
     if (opener_close(&found->opener) != E_OK)
-        host_log_error(&the_fs, "writes were lost: their program ended before they could be committed");
+        host_log_event(&the_fs, LOG_EVENT_WRITES_LOST, LOG_SEVERITY_ERROR,
+                       "writes were lost: their program ended before they could be committed");
     events_closed(found->inode);
     if (found->close_number) {
         for (link = &unlocking; *link != found;)

@@ -75,7 +75,7 @@ static void backlog_thread(void)
             pause_ms(STEPS_STORE_MS);
         free(b->list.records);
         os_mutex_lock(&backlog.lock);
-        backlog.records -= b->list.capacity;
+        backlog.records -= b->list.count;
         free(b);
     }
     ASSERT(!backlog.records);
@@ -92,7 +92,7 @@ static bool put_off(struct batch *b)
         *kept = *b;
         kept->next = backlog.batches;
         backlog.batches = kept;
-        backlog.records += b->list.capacity;
+        backlog.records += b->list.count;
         b->list.records = NULL;
     } else {
         free(kept);

@@ -69,7 +69,8 @@ uint64_t obstacle_review(char text[OBSTACLE_BYTES])
     }
     if (cause && now_ns() >= quiet_until) {
         quiet_until = os_deadline_ms(LOG_MS);
-        os_log_warning(OBSTACLE_LOG_PREFIX "some tasks: %s", cause);
+        os_log_event(LOG_EVENT_TASKS_BLOCKED, LOG_SEVERITY_WARNING, "jobs: this node cannot start some tasks: %s",
+                     cause);
     }
     return due = os_deadline_ms(REVIEW_MS);
 }

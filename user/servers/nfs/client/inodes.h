@@ -1,7 +1,7 @@
 /* The files that this client knows, and their cached attributes.
  *
  * 1. Attributes are trusted for 3 to 60 s, those of a directory for 30 to 60 s. The time doubles while they stay equal.
- * 2. A change that none of this client's calls explains raises the node's version. That ends the validity of its
+ * 2. A change that none of this client's calls explains raises the inode's version. That ends the validity of its
  *    cached pages or names.
  * 3. Replies can overtake each other. Attributes are ignored if they are older than those of a concurrent call.
  * 4. The server decides every permission. All users share the caches, but each needs the server's own answer (ACCESS)
@@ -31,7 +31,7 @@ struct default_acl {
     bool is_known, exists;
 };
 
-struct node {
+struct inode {
     struct hash_link by_handle;
     uint32_t references;
     uint32_t uses;    /* open files and mappings */
@@ -51,11 +51,11 @@ struct node {
 
     struct default_acl default_acl; /* acls.c */
 
-    struct node *parent; /* where it was last seen. NULL for a root */
+    struct inode *parent; /* where it was last seen. NULL for a root */
     char *name;
     char *target; /* of a symbolic link, once it was read */
 
-    struct gate gate; /* for writing, flushing and changing attributes */
+    struct mutex mutex; /* for writing, flushing and changing attributes */
     pthread_cond_t progress;
     struct pages *pages;
     struct list in_cached, fetches; /* reads.c */
@@ -85,7 +85,7 @@ struct mount {
     uint32_t lock_id; /* at the server. No other client of the cluster has its bits above LOCK_ID_BITS */
     struct limits limits;
     /* Known once it is mounted: */
-    struct node *root;
+    struct inode *root;
     uint32_t read_bytes, write_bytes, listing_bytes;
     uint64_t file_bytes_max;
     bool omits_attributes; /* see rule 5 */
@@ -106,60 +106,60 @@ void mount_probe(void);
 /* Once a second. Does not block. */
 void mount_tick(void);
 
-/* ---- nodes.c ---- */
+/* ---- inodes.c ---- */
 
-bool nodes_start(void);
-/* Returns the node with a reference, or NULL without memory. `number` is that of the call that got the attributes. */
-struct node *node_find(const nfs_fh3 *handle, const fattr3 *attributes, uint64_t number);
-struct node *node_hold(struct node *node);
-void node_release(struct node *node);
-void node_use(struct node *node);
-void node_end_use(struct node *node);
-void node_mark_removed(struct node *directory);
+bool inodes_start(void);
+/* Returns the inode with a reference, or NULL without memory. `number` is that of the call that got the attributes. */
+struct inode *inode_find(const nfs_fh3 *handle, const fattr3 *attributes, uint64_t number);
+struct inode *inode_hold(struct inode *inode);
+void inode_release(struct inode *inode);
+void inode_use(struct inode *inode);
+void inode_end_use(struct inode *inode);
+void inode_mark_removed(struct inode *directory);
 
-static inline nfs_fh3 handle_of(struct node *node)
+static inline nfs_fh3 handle_of(struct inode *inode)
 {
-    return (nfs_fh3){{node->handle_bytes, node->handle}};
+    return (nfs_fh3){{inode->handle_bytes, inode->handle}};
 }
 
-static inline bool node_is_directory(const struct node *node)
+static inline bool inode_is_directory(const struct inode *inode)
 {
-    return node->attributes.type == NF3DIR;
+    return inode->attributes.type == NF3DIR;
 }
 
-static inline struct call_text node_call_text(const struct node *node, const struct identity *who,
-                                              const struct procedure *procedure, void *arguments)
+static inline struct call_text inode_call_text(const struct inode *inode, const struct identity *who,
+                                               const struct procedure *procedure, void *arguments)
 {
     return (struct call_text){
-        .procedure = procedure, .arguments = arguments, .who = who, .group = node->attributes.gid};
+        .procedure = procedure, .arguments = arguments, .who = who, .group = inode->attributes.gid};
 }
 
-/* Blocks. Makes a call about a node. Returns the error of the call or of the result's status. After the first kind,
+/* Blocks. Makes a call about an inode. Returns the error of the call or of the result's status. After the first kind,
  * the result is zeroed. */
-err_t node_call(struct node *node, const struct identity *who, const struct procedure *procedure, void *arguments,
-                struct call **call_out, void *result_out);
+err_t inode_call(struct inode *inode, const struct identity *who, const struct procedure *procedure, void *arguments,
+                 struct call **call_out, void *result_out);
 /* The same for a call that has its reply. */
-err_t node_result(struct node *node, struct call *call, void *result_out);
+err_t inode_result(struct inode *inode, struct call *call, void *result_out);
 
-/* Take the attributes of a reply: to a call that has changed nothing, and to one that may have changed the node. */
-void node_observe(struct node *node, const post_op_attr *attributes, const struct call *call);
-void node_changed(struct node *node, const wcc_data *change, const struct call *call);
+/* Take the attributes of a reply: to a call that has changed nothing, and to one that may have changed the inode. */
+void inode_observe(struct inode *inode, const post_op_attr *attributes, const struct call *call);
+void inode_changed(struct inode *inode, const wcc_data *change, const struct call *call);
 /* The same for a WRITE or COMMIT, by rule 5. */
-void node_written(struct node *node, const wcc_data *change, const struct call *call);
-void node_set_bytes(struct node *node, uint64_t bytes);
+void inode_written(struct inode *inode, const wcc_data *change, const struct call *call);
+void inode_set_bytes(struct inode *inode, uint64_t bytes);
 /* Its attributes and contents must be fetched again. */
-void node_distrust(struct node *node);
+void inode_distrust(struct inode *inode);
 /* The same for its attributes alone. */
-void node_expire(struct node *node);
+void inode_expire(struct inode *inode);
 
-bool node_is_fresh(const struct node *node);
-uint64_t node_fresh_until(const struct node *node); /* 0 if its attributes have expired early */
+bool inode_is_fresh(const struct inode *inode);
+uint64_t inode_fresh_until(const struct inode *inode); /* 0 if its attributes have expired early */
 /* These three block. */
-err_t node_fetch_attributes(struct node *node, const struct identity *who);
-err_t node_refresh(struct node *node, const struct identity *who); /* unless it is fresh */
+err_t inode_fetch_attributes(struct inode *inode, const struct identity *who);
+err_t inode_refresh(struct inode *inode, const struct identity *who); /* unless it is fresh */
 /* `wanted` is ACCESS3_*. E_ACCESS. */
-err_t node_permits(struct node *node, const struct identity *who, uint32_t wanted);
+err_t inode_permits(struct inode *inode, const struct identity *who, uint32_t wanted);
 
 uint32_t kind_of_type(ftype3 type);
-uint64_t inode_of(uint64_t fsid, uint64_t fileid);
-struct file_attributes node_describe(const struct node *node);
+uint64_t inode_number_of(uint64_t fsid, uint64_t fileid);
+struct file_attributes inode_describe(const struct inode *inode);
