@@ -4,7 +4,8 @@
  * mounted or doubts a register, since it may have forgotten its votes. Below LEVEL_PROXY_MARKS it must reach Raft.
  * A node is *in trouble* while it is off, paused, cut off from Raft or without a lease, or while more than one node
  * with a store does not serve it. So are all nodes while their connections break at random. A node is *slowed* while
- * it is in trouble, or needs a slow or lossy link for a majority. Its calls may then take long, but must not fail.
+ * it is in trouble, or needs a slow or lossy link for a majority, as all do while any message may be late. Its calls
+ * may then take long, but must not fail.
  * Only a writer that needs a lossy link is also in trouble when it fails its probes, since it has then reached no
  * majority for SILENCE. A roster of fewer than three nodes can spare none. */
 #include "../../wrap.h"
@@ -95,7 +96,7 @@ static void watch_node(uint32_t node, const struct node_set *voters, uint32_t ab
     if (!is_member || missing > spare || world.loss_percent || world.delay_of || world.lost_object ||
         world.may_lose_data)
         s->troubled_at = s->slowed_at = true_now();
-    if (missing + slow > spare)
+    if (missing + slow > spare || world.delay_percent)
         s->slowed_at = true_now();
     if (!is_member || missing || slow)
         impaired_at = true_now();
