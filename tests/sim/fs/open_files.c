@@ -210,6 +210,7 @@ static void pollers_meet_faults(void)
     }
     world.delay_percent = 0;
     stop_pollers();
+    pause_for(10 * SECOND); /* for which a reader that was slow to release a lease gets none */
     await_health(on(WRITER));
 }
 
