@@ -170,6 +170,9 @@ static void servers_queue(void)
     stand_in_queue(on(other));
     power_on(keeper);
     await_health(on(other));
+    for (uint32_t node = 1; node <= FEW_MACHINES; node++) /* or one may still avoid a merger that was off */
+        EXPECT(register_reaches_majority(on(node), inodes[0]));
+    pause_for(SECOND);
 }
 
 static void expect_refusal(enum rpc_op op, uint32_t epoch, uint64_t inner_op, size_t bytes)

@@ -45,10 +45,13 @@ LONG_TESTS_simulators += $(FS_SIM),--scenario,thousand-flocks,--seeds,1
 SIM_TESTS += $(FS_SANITIZED),--seeds,4 $(FS_SIM),--scenario,mixed,--seeds,36
 SIM_TESTS += $(FS_SIM),--scenario,bad-links,--seeds,20 $(FS_SIM),--scenario,laggards,--seeds,20 $(FS_SIM),--scenario,laggards,--nodes,3,--seed,5400
 FS_SEEDS_OF_THREE_NODES := 800434 800919 801015 830174 830520 831128 831195 841614 900810 901270 901435 910325 911980 971164 \
-  972079 972295 972472
-FS_SEEDS_OF_TEN_NODES := 700023 980023 980085 980147 980300 980362 980472 980687 980790 980897 980937 981172 981289 981322 981382 1100251
+  972079 972295 972472 1210375 1210405 1211205 1213250 1300180 1300485
+FS_SEEDS_OF_TEN_NODES := 700023 980023 980085 980147 980300 980362 980472 980687 980790 980897 980937 981172 981289 981322 981382 1100251 \
+  1100544 1201127 1202054 1202075 1202220 1203114 1400169
 SIM_TESTS += $(FS_SIM),--nodes,10,--seeds,5 $(foreach seed,$(FS_SEEDS_OF_TEN_NODES),$(FS_SIM),--nodes,10,--seed,$(seed)) \
   $(foreach seed,$(FS_SEEDS_OF_THREE_NODES),$(FS_SIM),--nodes,3,--seed,$(seed))
+SIM_TESTS += $(foreach seed,1361 2749,$(FS_SIM),--scenario,bad-links,--nodes,3,--seed,$(seed)) \
+  $(foreach seed,1084 1208 1256 1355 1418 1543 2120 2159 2254,$(FS_SIM),--scenario,bad-links,--nodes,10,--seed,$(seed))
 SIM_TESTS += $(foreach name,many-writers many-writers-on-a-small-node many-writers-on-small-disks,$(FS_SIM),--scenario,$(name))
 SIM_TESTS += $(foreach name,many-rivals terms values relays full-roster clients crowd-of-readers crowd-on-slow-disks crowd-on-slow-network,$(FS_SIM),--scenario,$(name),--seeds,2)
 LONG_TESTS_simulators += $(FS_SIM),--scenario,thousand-nodes $(FS_SIM),--numbers,large,--seeds,150 $(HASHRING_SIM)

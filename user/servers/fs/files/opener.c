@@ -30,7 +30,7 @@ struct change_request {
     bool is_current; /* the file's inode was read during this request */
 };
 
-/* Each function named for `enter` returns with the file's mutex held, also after an error. `leave` releases it. */
+/* Each function named for `enter` returns with the file's mutex held, unless it fails. `leave` releases it. */
 static struct file *enter(const struct opener *o)
 {
     mutex_lock(&o->file->mutex);
@@ -161,7 +161,13 @@ static struct permit_range range_of_read(const struct opener *o, uint64_t offset
 static err_t enter_and_follow(const struct opener *o)
 {
     struct file *file = enter(o);
-    TRY(o->flags & OPEN_DIRECT ? file_refresh(file) : file_follow(file));
+    err_t err;
+    if (o->flags & OPEN_DIRECT)
+        err = file_refresh(file);
+    else
+        err = file_follow(file);
+    if (err)
+        return leave(o, err);
     file_drop_fenced_writes(file);
     return E_OK;
 }
@@ -202,9 +208,9 @@ err_t opener_settle_position(struct opener *o)
     const err_t err = enter_and_follow(o);
     const bool is_alone = permit_end(o->file, permit) && permit.term == o->file->origin.term &&
                           o->file->permits.is_sole_writer && permits_has_whole(o->file, PERMIT_WRITE);
-    if (!err)
-        take_position(o, is_alone);
-    return leave(o, err);
+    TRY(err);
+    take_position(o, is_alone);
+    return leave(o, E_OK);
 }
 
 /* A program's close returns before opener_close begins, so a writer also counts for the node's other openers. */
@@ -220,11 +226,7 @@ err_t opener_enter_to_read(const struct opener *o, uint64_t offset, uint64_t byt
         return enter_and_follow(o);
     for (;;) {
         const struct permit_range asked = range_of_read(o, offset, bytes);
-        const err_t refusal = permit_begin(o->file, PERMIT_READ, asked, &permit);
-        if (refusal) {
-            enter(o);
-            return refusal;
-        }
+        TRY(permit_begin(o->file, PERMIT_READ, asked, &permit));
         permit_end(o->file, permit);
         TRY(enter_and_follow(o));
         const struct permit_range needed = range_of_read(o, offset, bytes);
@@ -238,7 +240,10 @@ err_t opener_enter_to_read(const struct opener *o, uint64_t offset, uint64_t byt
 static err_t enter_for_size(struct opener *o)
 {
     TRY(opener_enter_to_read(o, FILE_BYTES_MAX, o->flags & OPEN_APPEND ? 0 : 1));
-    return untold_loss(o);
+    const err_t loss = untold_loss(o);
+    if (loss)
+        return leave(o, loss);
+    return E_OK;
 }
 
 struct opener opener_of_file(struct file *file, uint32_t flags, uint32_t user, uint64_t task)
@@ -316,6 +321,7 @@ err_t opener_close(struct opener *o)
     err_t err = E_OK;
     uint32_t term;
     const uint64_t began_at = host_now();
+    const uint32_t failures = o->file->mutex.failures;
     if (o->flags & OPEN_WRITE)
         err = opener_sync(o);
     err_t last_err = err;
@@ -327,6 +333,8 @@ err_t opener_close(struct opener *o)
     if (o->is_writer)
         o->file->permits.writers--;
     (void)file_end_step(enter(o), began_at, last_err);
+    if (last_err == E_IO && o->file->mutex.failures != failures) /* it has waited for a call that gave up */
+        o->file->mutex.has_failed = true;
     locks_release(o->file, o->id);
     if (o->file->reservation.opener == o->id)
         reservation_end(o->file);
@@ -372,11 +380,10 @@ err_t opener_read_shared(struct opener *o, uint64_t offset, void *to, uint32_t b
     struct file *file = o->file;
     if (offset == FILE_OFFSET_OWN && o->last_append.outcome)
         TRY(opener_settle_position(o));
-    err_t err = opener_enter_to_read(o, offset, bytes);
+    TRY(opener_enter_to_read(o, offset, bytes));
     if (file->appended.bytes)
         file_commit(file);
-    if (!err)
-        err = untold_loss(o);
+    err_t err = untold_loss(o);
     struct read_request r = {o->id, offset_of(o, offset), to, bytes, 0, NULL};
     if (!err)
         err = file_retry(file, try_read, &r);
@@ -496,7 +503,7 @@ err_t opener_seek(struct opener *o, int64_t offset, uint32_t whence)
     if (whence == FROM_POSITION)
         TRY(opener_settle_position(o));
     if (whence == FROM_END) {
-        err = enter_for_size(o);
+        TRY(enter_for_size(o));
         base = file_size(file, &file->inode);
     } else {
         enter(o);
@@ -576,9 +583,9 @@ static struct file_attributes describe(struct fs *fs, const struct file *file, c
 
 err_t opener_attributes(struct opener *o, struct file_attributes *attributes)
 {
-    err_t err = enter_for_size(o);
+    TRY(enter_for_size(o));
     *attributes = describe(o->file->fs, o->file, &o->file->inode);
-    return leave(o, err);
+    return leave(o, E_OK);
 }
 
 /* Takes the reference. */

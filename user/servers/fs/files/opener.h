@@ -45,7 +45,7 @@ struct file *opener_enter(struct opener *o);
  * origin with its term, and is called again after TERM_ENDED. */
 err_t opener_change_bytes(struct opener *o, struct permit_range range, struct origin origin,
                           err_t (*change)(struct opener *, struct origin, void *), void *context);
-/* Takes the mutex, also if it fails. Afterwards the file shows all commits that have returned. If it is open for
+/* Takes the mutex, unless it fails. Afterwards the file shows all commits that have returned. If it is open for
  * writing on this node, it also shows all writes to those bytes that have returned. */
 err_t opener_enter_to_read(const struct opener *o, uint64_t offset, uint64_t bytes);
 /* Gives the file another name. */

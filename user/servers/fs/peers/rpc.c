@@ -70,6 +70,11 @@ static uint64_t peak_of(struct fs *fs, uint32_t node)
     return larger(peer->peak, smaller(host_now() - peer->timed_at, PEAK_MAX));
 }
 
+static uint64_t round_trip_of(struct fs *fs, uint32_t node)
+{
+    return fs_peer(fs, node)->round_trip;
+}
+
 /* The greatest measure of all replicas but one. */
 static uint64_t of_quorum(struct fs *fs, uint64_t id, uint64_t (*measure)(struct fs *, uint32_t))
 {
@@ -111,7 +116,8 @@ bool rpc_is_slow(struct fs *fs, uint32_t node, uint64_t id)
     if ((peak_of(fs, node) <= HEDGE_DELAY && host_now() >= fs_peer(fs, node)->late_until) || !fs->roster)
         return false;
     rpc_ping(fs, node); /* since other requests now avoid it */
-    return peak_of(fs, node) > 2 * rpc_quorum_peak(fs, id);
+    return peak_of(fs, node) > 2 * rpc_quorum_peak(fs, id) ||
+           round_trip_of(fs, node) > larger(2 * of_quorum(fs, id, round_trip_of), HEDGE_DELAY);
 }
 
 bool rpc_lags(struct fs *fs, uint32_t node, uint64_t id)

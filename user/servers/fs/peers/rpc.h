@@ -4,7 +4,8 @@
  *   - A replica that rejects an epoch exchanges rosters with the caller, so both end up with the newer one.
  *   - One call at a time to each node is timed. The *patience* with that node follows those round trips.
  *   - Its *peak* is the longest of its recent round trips. It is *slow* if one of them exceeded HEDGE_DELAY, and its
- *     peak is twice that of a quorum. So a lossy link is slow too, and nobody is slow where all are.
+ *     peak or its smoothed round trip is twice that of a quorum. So a lossy link is slow too, and nobody is slow where
+ *     all are.
  *   - A node is *silent* from the first call after its last reply. */
 #pragma once
 
@@ -48,7 +49,7 @@ struct peer {
     uint64_t returned_at;                      /* when a reply last ended a long silence */
     uint64_t silent_since, pinged_at;          /* the first is 0 after a reply */
     uint64_t suspected_since, suspected_until; /* see quorum/probes.h */
-    uint64_t probed_id;                        /* the register of its last probe */
+    uint64_t probed_id;                        /* the register of the wait that it has failed last */
     bool has_failed_probe;                     /* so it is of a later release than 0.7 */
     bool has_returned;                         /* from a silence, during this suspicion */
     uint64_t awaited_until;                    /* for kept_states_broadcast; 0: it has answered */

@@ -122,6 +122,10 @@ void broadcast_around(struct broadcast *b)
     EACH_NODE_OF (forwarder, &forwarders) {
         if (count == DETOURS_MAX)
             break;
+        if (rpc_is_silent(b->fs, forwarder)) {
+            rpc_ping(b->fs, forwarder); /* it may have returned unnoticed */
+            continue;
+        }
         calls[count] = (struct call){.node = forwarder};
         start_relayed(b, RPC_FORWARD, &silent, &calls[count++], &answered);
     }

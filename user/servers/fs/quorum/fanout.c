@@ -117,6 +117,18 @@ void fanout_wait_responsive(struct fanout *f, uint64_t deadline)
             continue;
 }
 
+/* A node that has returned from a silence since the request may never have got it. */
+static uint64_t lost_at(const struct fanout *f)
+{
+    uint64_t at = DEADLINE_NEVER;
+    for (uint32_t i = 0; i < f->placement.count; i++) {
+        const uint32_t node = f->calls[i].node;
+        if (f->calls[i].pending && fs_peer(f->fs, node)->returned_at > f->started)
+            at = smaller(at, fs_peer(f->fs, node)->returned_at + 2 * rpc_patience(f->fs, node));
+    }
+    return at;
+}
+
 err_t fanout_wait_quorum(struct fanout *f)
 {
     uint64_t deadline = f->started + RPC_PATIENCE;
@@ -129,7 +141,8 @@ err_t fanout_wait_quorum(struct fanout *f)
             break;
         if (fanout_with(f, E_CONFLICT) || fanout_with(f, E_STALE_FENCE)) /* a retry may not need the silent one */
             deadline = smaller(deadline, fanout_expected(f) ? host_now() + fanout_patience(f) : 0);
-    } while (fanout_wait(f, deadline));
+        deadline = smaller(deadline, lost_at(f));
+    } while (fanout_wait(f, smaller(deadline, host_now() + SECOND)));
     return fanout_with(f, E_FULL) && !fanout_with(f, E_CONFLICT) ? E_FULL : E_AGAIN;
 }
 

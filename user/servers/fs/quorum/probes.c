@@ -15,7 +15,7 @@ static err_t confirm_own_lease(struct fs *fs)
     return lease_confirm(fs, fs->lease->tenure, host_now() + CONFIRMATION_TIME);
 }
 
-/* Blocks. Returns whether the server has passed, or has served the call meanwhile. */
+/* Blocks. Returns whether the server has passed. It ends early if the call does. */
 static bool probe(struct fs *fs, const struct call *call, uint64_t id, uint64_t deadline)
 {
     const struct rpc_header header = {.op = RPC_RECALL_PERMITS, .epoch = RECALL_PROBE, .object = id};
@@ -28,15 +28,16 @@ static bool probe(struct fs *fs, const struct call *call, uint64_t id, uint64_t 
     }
     rpc_end(fs, &probe);
     fs_peer(fs, call->node)->has_failed_probe |= probe.err == E_IO;
-    return probe.err == E_OK || call->err == E_OK;
+    return probe.err == E_OK;
 }
 
 /* Rule 1. Returns when the suspicion began. */
-static uint64_t suspect(struct peer *peer, uint64_t since)
+static uint64_t suspect(struct peer *peer, uint64_t id, uint64_t since)
 {
     if (host_now() >= peer->suspected_until) {
         peer->suspected_since = smaller(since, peer->silent_since ? peer->silent_since : since);
         peer->has_returned = false;
+        peer->probed_id = id;
     }
     peer->suspected_until = host_now() + SUSPICION_TIME;
     return peer->suspected_since;
@@ -60,26 +61,33 @@ static uint64_t time_to_probe(struct fs *fs, uint32_t node)
     return rpc_is_silent(fs, node) ? HEDGE_DELAY : PROBE_INTERVAL;
 }
 
+/* Rule 1. A server that does not work can still serve a call that needs no other. */
+static enum verdict note_served(struct peer *peer, uint64_t id)
+{
+    if (peer->probed_id == id)
+        peer->suspected_until = 0;
+    return SERVER_WORKS;
+}
+
 enum verdict probes_await(struct fs *fs, struct call *call, uint64_t id)
 {
     const uint32_t node = call->node;
     const uint64_t began_at = host_now();
-    if (rpc_wait(call, began_at + time_to_probe(fs, node)) == E_OK) {
-        if (fs_peer(fs, node)->probed_id == id)
-            fs_peer(fs, node)->suspected_until = 0;
-        return SERVER_WORKS;
-    }
+    if (rpc_wait(call, began_at + time_to_probe(fs, node)) == E_OK)
+        return note_served(fs_peer(fs, node), id);
     rpc_ping(fs, node);
-    fs_peer(fs, node)->probed_id = id;
-    const uint64_t lost_at = suspect(fs_peer(fs, node), began_at) + SILENCE;
+    const uint64_t lost_at = suspect(fs_peer(fs, node), id, began_at) + SILENCE;
     const uint64_t least = CONFIRMATION_TIME + rpc_patience(fs, node);
     const bool is_due = host_now() + least >= lost_at, may_give_up = is_due && confirm_own_lease(fs) == E_OK;
     const uint64_t deadline = larger(host_now() + least, may_give_up ? lost_at : lost_at - least);
-    if (call->err == E_OK || probe(fs, call, id, deadline)) {
+    if (call->err != E_OK && probe(fs, call, id, deadline)) {
         fs_peer(fs, node)->suspected_until = 0;
         return SERVER_WORKS;
     }
     struct peer *peer = fs_peer(fs, node);
+    if (call->err == E_OK)
+        return note_served(peer, id);
+    peer->probed_id = id;
     if (is_due && !may_give_up)
         peer->suspected_since = host_now();
     note_return(peer);
@@ -98,7 +106,7 @@ static bool reaches_majority(struct fs *fs, uint64_t id)
         else
             heard |= 1u << i;
     }
-    return paxos_is_quorum(placement.config, heard) && !register_lacks_quorum(fs, id) && !fs->chunks->stuck_uploads;
+    return paxos_is_quorum(placement.config, heard) && !registers_lack_quorum(fs) && !fs->chunks->stuck_uploads;
 }
 
 static void answer_task(struct fs *fs, void *unused)

@@ -1,7 +1,8 @@
 /* Tells a server that is only busy from one that is lost, so that a call waits as long as that server makes progress.
  *
  * A server *works* on a register if it can confirm its lease, and gets answers from a majority of the register's
- * replicas. So one that is paused, is cut off or has a stalled disk does not. A *probe* asks it whether it works.
+ * replicas. So one that is paused, is cut off or has a stalled disk does not. Nor does one that is waiting for a
+ * majority of another register or of a chunk, since its commit may need that. A *probe* asks it whether it works.
  *
  * 1. A server is *suspected* from the start of a wait in which it has not passed a probe, or from that of its silence.
  *    The suspicion lasts until it passes one, serves a call about the probed register, or nobody here waits for it any

@@ -54,7 +54,7 @@ static err_t ask(struct fs *fs, uint32_t keeper, uint64_t id, struct queue_place
     struct event answered = {0};
     const uint64_t phase = larger(rpc_quorum_patience(fs, id), 2 * rpc_quorum_peak(fs, id));
     struct queue_request request = {CHANGE_PHASES * phase, host_now() - places->since};
-    if (rpc_is_distant(fs, id) && ids_contain(array_slice(&fs->queues->awaited), id))
+    if (places->is_starved || (rpc_is_distant(fs, id) && ids_contain(array_slice(&fs->queues->awaited), id)))
         request.age += STARVED_TIME;
     struct buffer *body = buffer_join(SLICE_OF(request), NO_BYTES);
     rpc_start(fs, &call, &answered, keeper, (struct rpc_header){.op = RPC_QUEUE, .object = id}, body);
@@ -88,7 +88,7 @@ void queues_leave(struct fs *fs, struct queue_places *places)
 {
     leave_from(fs, places, 0);
     array_free(&places->held);
-    places->since = 0;
+    *places = (struct queue_places){0};
 }
 
 bool queues_has_others(const struct fs *fs, const struct queue_places *places)
@@ -112,14 +112,23 @@ bool queues_await_front(struct fs *fs, struct queue_places *places, uint64_t id)
     for (uint32_t i = 0; i < placement.count; i++) {
         const uint32_t keeper = placement.replicas[i].node;
         err_t err = E_AGAIN;
-        while (err == E_AGAIN && !rpc_lags(fs, keeper, id))
+        while (err == E_AGAIN && !rpc_lags(fs, keeper, id)) {
             err = ask(fs, keeper, id, places);
+            if (err == E_AGAIN && !register_reaches_majority(fs, id))
+                return false;
+        }
         if (!err)
             return true;
         if (i + 1 < placement.count && rpc_is_slow(fs, keeper, id))
             tell_keeper(fs, keeper, id, PASSED_OVER);
     }
     return false;
+}
+
+bool queues_jump_to_front(struct fs *fs, struct queue_places *places, uint64_t id)
+{
+    places->is_starved = true;
+    return queues_await_front(fs, places, id);
 }
 
 /* Blocks. E_CONFLICT: the value is stale. Without the promise only a read tells that, and it costs less than a prepare

@@ -14,7 +14,8 @@
  *    loses nothing, since the oldest operation is next. The requests of a server that has overstayed or failed are
  *    rejected too. A caller that stops waiting withdraws its request.
  * 6. Safety does not depend on queues. A server that reaches no keeper goes on without a place. So does one that is cut
- *    off from the lock service, since it would wait for its lease at the front. */
+ *    off from the lock service, since it would wait for its lease at the front. So does one that finds no majority
+ *    after a rejection, since its time in the queue would only put off its failure. */
 #pragma once
 
 #include "quorum/register.h"
@@ -25,6 +26,7 @@
 struct queue_places {
     struct array held; /* see queues.c */
     uint64_t since;    /* when it first queued */
+    bool is_starved;   /* however long that was */
 };
 
 struct queues {
@@ -39,6 +41,8 @@ struct queues {
 err_t queues_admit(struct fs *fs, struct queue_places *places, const struct value *value);
 /* Blocks until this server is at the front of that register's queue. Returns whether it has got a new place. */
 bool queues_await_front(struct fs *fs, struct queue_places *places, uint64_t id);
+/* The same, but ahead of the others: this server is starved from now on. */
+bool queues_jump_to_front(struct fs *fs, struct queue_places *places, uint64_t id);
 void queues_leave(struct fs *fs, struct queue_places *places);
 bool queues_has_others(const struct fs *fs, const struct queue_places *places); /* places of this server */
 void queues_serve(struct fs *fs, struct envelope *request); /* takes the request, and does not block */

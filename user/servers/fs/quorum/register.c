@@ -9,6 +9,7 @@
  *     A joint change that any epoch has overtaken is made impossible too, and ends as a conflict.
  *   - The history tells whether a value was chosen only until 15 other servers have followed. So a proposal that was
  *     outbid after it had sent its value reads the history at once, and does not queue until it knows the outcome.
+ *     If it is outbid again and again, it keeps its claim and goes to the head of the queue.
  *   - A proposal that was outbid, and then finds that another change was chosen, ends without an accept.
  *   - Any other proposal that was outbid queues for its next attempt. It does not queue while its server holds another
  *     place, since the places would be out of order. */
@@ -28,6 +29,7 @@ struct claim {
     struct claim *next;
     uint64_t id;
     bool lacks_quorum;
+    uint64_t answered_at; /* when a quorum last did */
 };
 
 /* The versions that a batch stores. */
@@ -51,6 +53,9 @@ struct proposal {
     bool unused_id, has_missed_cut;
     bool was_outbid;          /* by a ballot or an epoch, in its last phase, among a quorum that answers */
     bool was_rejected;        /* the same by any replica. The phase may then have ended before a slow one answered */
+    bool has_promises;        /* from the prepare phase of this attempt */
+    bool was_answered;        /* a quorum has voted in its last attempt, if only to reject it */
+    bool lacks_marks;         /* its last quorum of votes was of no use for that reason */
     bool has_rivals;          /* it was outbid in any phase */
     bool follows;             /* another one in its batch */
     bool is_applied;          /* a later value has shown that the new one was chosen */
@@ -142,6 +147,7 @@ static void begin_phase(struct proposal *p, enum phase phase, enum rpc_op op, st
 {
     ASSERT(p->phase == PHASE_NONE);
     p->phase = phase;
+    p->has_promises &= phase == PHASE_ACCEPT;
     p->ballot = ballot;
     fanout_begin(&p->requests, p->fs, op, p->id, buffer_join(SLICE_OF(ballot), encoded));
     if (p->follows && phase == PHASE_ACCEPT)
@@ -155,8 +161,10 @@ static void end_phase(struct proposal *p)
     const uint32_t granted = fanout_with(f, E_OK),
                    rejected = fanout_with(f, E_CONFLICT) | fanout_with(f, E_STALE_FENCE);
     p->was_rejected = rejected != 0;
+    p->was_answered = p->has_promises || paxos_is_quorum(f->placement.config, granted | rejected);
     p->was_outbid = rejected && !paxos_is_quorum(f->placement.config, granted) &&
-                    paxos_is_quorum(f->placement.config, granted | rejected | fanout_expected(f));
+                    (p->was_answered || paxos_is_quorum(f->placement.config, granted | rejected | fanout_expected(f)));
+    p->has_promises = p->phase == PHASE_PREPARE && paxos_is_quorum(f->placement.config, granted);
     p->has_rivals |= p->was_outbid;
     fanout_end(&p->requests);
     p->phase = PHASE_NONE;
@@ -198,8 +206,8 @@ static err_t await_votes(struct proposal *p)
     if (p->phase == PHASE_ACCEPT)
         vote.accepted = p->ballot;
     TRY(fanout_wait_quorum(&p->requests));
-    err_t err = fanout_outlast_rollback(&p->requests, vote);
-    return p->expected ? err : E_OK;
+    p->lacks_marks = fanout_outlast_rollback(&p->requests, vote) != E_OK && p->expected;
+    return p->lacks_marks ? E_AGAIN : E_OK;
 }
 
 /* Blocks. If the register has been purged, only this tells that the change did not take effect. */
@@ -222,7 +230,7 @@ static err_t finish_accept(struct proposal *p)
         err = remember(p->fs, p->id, p->ballot, encoded, &p->chosen);
     if (!err) {
         p->chosen->promised = paxos_next(p->ballot).round % OVERTAKE_ROUNDS != 0;
-        p->chosen->promised_at = p->fs->registers->chosen_at = host_now();
+        p->chosen->promised_at = host_now();
     }
     end_phase(p);
     return err;
@@ -361,10 +369,12 @@ bool register_is_claimed(struct fs *fs, uint64_t id)
     return *find_claim(fs, id) != NULL;
 }
 
-bool register_lacks_quorum(struct fs *fs, uint64_t id)
+bool registers_lack_quorum(const struct fs *fs)
 {
-    const struct claim *claim = *find_claim(fs, id);
-    return claim && claim->lacks_quorum;
+    const struct claim *claim = fs->registers->claims;
+    while (claim && !claim->lacks_quorum)
+        claim = claim->next;
+    return claim != NULL;
 }
 
 static err_t check_lease(const struct proposal *p, bool always, uint64_t deadline)
@@ -375,16 +385,27 @@ static err_t check_lease(const struct proposal *p, bool always, uint64_t deadlin
     return E_OK;
 }
 
-/* Blocks. False if the deadline has passed behind a proposal that lacks a quorum, and none has succeeded lately. */
-static bool await_unclaimed(struct fs *fs, const struct proposal *batch, size_t count, uint64_t deadline)
+/* When a quorum has last answered a proposal of this server for the register, or 0. */
+static uint64_t quorum_answered_at(struct fs *fs, uint64_t id)
+{
+    const struct claim *claim = *find_claim(fs, id);
+    struct value *cached = register_cached(fs, id);
+    const uint64_t at = larger(claim ? claim->answered_at : 0, cached ? cached->promised_at : 0);
+    value_drop(cached);
+    return at;
+}
+
+/* Blocks. False if the deadline has passed behind a proposal that lacks a quorum. Each answer of one puts it off. */
+static bool await_unclaimed(struct fs *fs, const struct proposal *batch, size_t count, uint64_t *deadline)
 {
     for (size_t i = 0; i < count;) {
         const uint64_t id = batch[i++].id;
         if (!register_is_claimed(fs, id))
             continue;
-        if (host_now() >= larger(deadline, fs->registers->chosen_at + PATIENCE) && register_lacks_quorum(fs, id))
+        if (host_now() >= *deadline && (*find_claim(fs, id))->lacks_quorum)
             return false;
-        host_wait(&fs->registers->unclaimed, larger(deadline, host_now() + SECOND));
+        host_wait(&fs->registers->unclaimed, larger(*deadline, host_now() + SECOND));
+        *deadline = larger(*deadline, quorum_answered_at(fs, id) + PATIENCE);
         i = 0;
     }
     return true;
@@ -393,7 +414,7 @@ static bool await_unclaimed(struct fs *fs, const struct proposal *batch, size_t 
 /* All or none, so that two batches cannot wait for each other. Blocks. */
 static void claim_all(struct fs *fs, struct proposal *batch, size_t count)
 {
-    (void)await_unclaimed(fs, batch, count, DEADLINE_NEVER);
+    (void)await_unclaimed(fs, batch, count, &(uint64_t){DEADLINE_NEVER});
     for (struct proposal *p = batch; p < batch + count; p++) {
         struct claim **link = find_claim(fs, p->id);
         ASSERT(!*link);
@@ -459,27 +480,37 @@ static void give_way(const struct proposal *p, bool has_quorum)
     pause_for(host_random() % (4 * phase + 1));
 }
 
-/* Blocks. To be outbid among a quorum is no reason to give up. */
+/* Blocks. To be outbid among a quorum is no reason to give up, unless the quorum's votes would not count. */
 static bool await_next_attempt(struct proposal *batch, size_t count, struct retry *retry, struct queue_places *places)
 {
-    bool is_contended = true, is_next = false;
+    bool is_contended = true, has_progress = true, is_next = false;
     for (struct proposal *p = batch; p < batch + count; p++) {
         const bool has_quorum = p->err != E_AGAIN || p->was_outbid;
         if (has_quorum || !p->was_rejected)
             p->claim.lacks_quorum = !has_quorum;
         is_contended &= has_quorum;
+        has_progress &= p->err != E_AGAIN || (p->was_outbid && p->was_answered && !p->lacks_marks);
     }
-    if (is_contended && count == 1 && !batch->sent && !queues_has_others(batch->fs, places)) {
+    const uint64_t began_at = host_now();
+    const bool may_queue = is_contended && count == 1 && !queues_has_others(batch->fs, places);
+    if (may_queue && !batch->sent) {
         unclaim_all(batch->fs, batch, count); /* the server at the front may need the claim, or the promise */
         is_next = queues_await_front(batch->fs, places, batch->id);
         claim_all(batch->fs, batch, count);
     } else if (retry->attempts > 1) {
-        give_way(batch, is_contended);
+        is_next = may_queue && queues_jump_to_front(batch->fs, places, batch->id);
+        if (!is_next)
+            give_way(batch, is_contended);
     }
     /* The rivals' rounds rise during a pause, so a ballot just above the known ones would be rejected each time. */
     batch->fs->registers->round += (uint64_t)OVERTAKE_ROUNDS << 2 * smaller(retry->attempts, 6);
-    if (is_contended)
+    if (is_next)
+        retry->deadline += host_now() - began_at;
+    if (has_progress) {
         retry->deadline = host_now() + PATIENCE;
+        for (struct proposal *p = batch; p < batch + count; p++)
+            p->claim.answered_at = host_now();
+    }
     return is_next || retry_again(retry); /* a pause at the front would delay the others */
 }
 
@@ -492,7 +523,7 @@ static void propose(struct fs *fs, struct proposal *batch, size_t count, uint64_
     for (p = batch; p < end; p++) /* before the claim, since the node may wait long for its lease */
         if (!p->err)
             p->err = check_lease(p, changes_foreign_value(p), retry.deadline);
-    if (!await_unclaimed(fs, batch, count, retry.deadline)) {
+    if (!await_unclaimed(fs, batch, count, &retry.deadline)) {
         for (p = batch; p < end; p++)
             if (!p->err)
                 p->err = E_IO;
@@ -794,6 +825,15 @@ static void begin_survey(struct fs *fs, uint64_t id, struct fanout *f)
 {
     begin_read(f, fs, id, NULL, RPC_READ);
     fanout_send(f, fanout_all(f));
+}
+
+bool register_reaches_majority(struct fs *fs, uint64_t id)
+{
+    struct fanout f;
+    begin_survey(fs, id, &f);
+    const bool reaches = fanout_wait_quorum(&f) == E_OK || fanout_with(&f, E_STALE_FENCE);
+    fanout_end(&f);
+    return reaches;
 }
 
 static uint32_t finish_survey(struct fanout *f)

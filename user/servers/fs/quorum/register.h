@@ -104,7 +104,6 @@ struct registers {
     struct value_table kept, leased;
     struct claim *claims;
     struct event unclaimed;
-    uint64_t chosen_at; /* when a proposal of this server last succeeded */
 };
 
 struct value *value_of_bytes(struct slice bytes); /* of no register, with a copy as its payload */
@@ -125,9 +124,9 @@ err_t register_learn(struct fs *fs, uint64_t id, struct paxos_ballot ballot, str
                      struct value **value);
 /* Moves a cached register to the larger cache, from which a run of other registers does not evict it. */
 void register_keep(struct fs *fs, uint64_t id);
-void register_keep_leased(struct fs *fs, uint64_t id);  /* the same, until it changes */
-bool register_is_claimed(struct fs *fs, uint64_t id);   /* this server is proposing for it */
-bool register_lacks_quorum(struct fs *fs, uint64_t id); /* and its last attempt that could tell found none */
+void register_keep_leased(struct fs *fs, uint64_t id); /* the same, until it changes */
+bool register_is_claimed(struct fs *fs, uint64_t id);  /* this server is proposing for it */
+bool registers_lack_quorum(const struct fs *fs);       /* the last attempt of any proposal that could tell found none */
 
 err_t register_read(struct fs *fs, uint64_t id, struct value **value);
 /* Also makes sure that no change from before the epoch takes effect later. */
@@ -152,6 +151,8 @@ err_t register_create_again(struct fs *fs, struct swap first, err_t (*check)(voi
  * by itself. The caller drops the results. */
 void register_swap_many(struct fs *fs, struct swap *swaps, size_t count);
 
+/* Asks every replica once. A new epoch counts as an answer. */
+bool register_reaches_majority(struct fs *fs, uint64_t id);
 /* Asks every replica; `f` ends up holding their replies. Returns those that have the newest value. */
 uint32_t register_survey(struct fs *fs, uint64_t id, struct fanout *f);
 /* The same, but a replica also counts if it has that value under an earlier ballot. A read that meets a new epoch has

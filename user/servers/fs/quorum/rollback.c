@@ -26,24 +26,26 @@ static uint32_t marked(const struct fanout *marks)
     return fanout_with(marks, E_OK) | fanout_with(marks, E_NOT_SUPPORTED);
 }
 
-/* Blocks. 0 if the voter does not tell. */
-static uint64_t stamp_of(const struct fanout *marks, uint32_t voter)
+/* Blocks. 0 if the voter does not tell, or has stored its mark itself meanwhile. */
+static uint64_t stamp_of(struct fanout *marks, uint32_t voter)
 {
     struct call call;
-    struct event answered = {0};
     struct rpc_header header = marks->header;
     uint64_t stamp = 0;
     header.op = RPC_STAMP;
     header.store = marks->placement.replicas[voter].store;
-    rpc_start(marks->fs, &call, &answered, marks->calls[voter].node, header, marks->body);
-    if (rpc_wait(&call, host_now() + 2 * rpc_patience(marks->fs, call.node)) == E_OK)
+    rpc_start(marks->fs, &call, &marks->answered, marks->calls[voter].node, header, marks->body);
+    const uint64_t deadline = host_now() + 2 * rpc_patience(marks->fs, call.node);
+    while (call.pending && marks->calls[voter].err != E_OK && host_now() < deadline)
+        host_wait(&marks->answered, deadline);
+    if (call.err == E_OK)
         (void)slice_get(buffer_slice(call.reply), &stamp, sizeof stamp);
     rpc_end(marks->fs, &call);
     return stamp;
 }
 
 /* Blocks. */
-static bool mark_by_proxy(const struct fanout *marks, uint32_t voter)
+static bool mark_by_proxy(struct fanout *marks, uint32_t voter)
 {
     uint64_t revision = 0;
     const uint64_t stamp = stamp_of(marks, voter);
@@ -52,50 +54,58 @@ static bool mark_by_proxy(const struct fanout *marks, uint32_t voter)
     return stamp_of(marks, voter) >> SERIES_BITS == stamp >> SERIES_BITS;
 }
 
-/* Blocks. Returns whether a quorum is marked, with the voters in `by_proxy`. */
-static bool await_marks(struct fanout *marks, uint32_t by_proxy, uint64_t patience)
+/* The replicas that may still answer. */
+static uint32_t still_heard(const struct fanout *f)
 {
-    while (!paxos_is_quorum(marks->placement.config, marked(marks) | by_proxy))
-        if (!fanout_wait(marks, marks->started + patience))
-            return false;
-    return true;
+    uint32_t replicas = 0;
+    for (uint32_t i = 0; i < f->placement.count; i++) {
+        if (!f->calls[i].pending)
+            continue;
+        rpc_ping(f->fs, f->calls[i].node);
+        if (!rpc_is_silent(f->fs, f->calls[i].node))
+            replicas |= 1u << i;
+    }
+    return replicas;
 }
 
-/* Blocks. Another attempt may find a quorum without a voter that has fallen silent. */
-static bool await_late_marks(struct fanout *marks, uint32_t by_proxy)
+static bool lasts(const struct fanout *f, const struct fanout *marks, uint32_t by_proxy)
 {
-    for (uint64_t waited = 0; waited < RPC_PATIENCE; waited = host_now() - marks->started) {
-        uint32_t possible = marked(marks) | by_proxy;
-        for (uint32_t i = 0; i < marks->placement.count; i++) {
-            if (marks->calls[i].pending && !rpc_is_silent(marks->fs, marks->calls[i].node))
-                possible |= 1u << i;
+    return paxos_is_quorum(f->placement.config, marked(marks) | by_proxy) || survives_a_rollback(f);
+}
+
+/* Blocks. A late vote can stand in for a voter that gets no mark. Another attempt may find a quorum without a voter
+ * that has fallen silent. */
+static bool await_marks(struct fanout *f, struct fanout *marks)
+{
+    for (uint32_t by_proxy = 0;;) {
+        fanout_send(marks, fanout_with(f, E_OK));
+        const uint64_t deadline = host_now() + 2 * fanout_patience(marks);
+        while (!lasts(f, marks, by_proxy) && fanout_wait(marks, deadline))
+            continue;
+        for (uint32_t i = 0; i < marks->placement.count && !lasts(f, marks, by_proxy); i++) {
+            const uint32_t unmarked = (fanout_pending(marks) | fanout_with(marks, E_AGAIN)) & ~by_proxy;
+            if (unmarked >> i & 1 && fs_has_level(f->fs, LEVEL_PROXY_MARKS) && mark_by_proxy(marks, i))
+                by_proxy |= 1u << i;
         }
-        if (!paxos_is_quorum(marks->placement.config, possible))
-            return false;
-        if (await_marks(marks, by_proxy, host_now() - marks->started + HEDGE_DELAY))
+        if (lasts(f, marks, by_proxy))
             return true;
-        for (uint32_t i = 0; i < marks->placement.count; i++)
-            if (marks->calls[i].pending)
-                rpc_ping(marks->fs, marks->calls[i].node);
+        const uint32_t late = (fanout_with(f, E_OK) & ~marks->sent) | still_heard(f) | still_heard(marks);
+        if (!lasts(f, marks, by_proxy | late) || host_now() >= marks->started + RPC_PATIENCE)
+            return false;
+        if (!fanout_pending(marks))
+            (void)fanout_wait(f, host_now() + HEDGE_DELAY);
     }
-    return false;
 }
 
 err_t fanout_outlast_rollback(struct fanout *f, struct paxos_acceptor vote)
 {
     struct fanout marks;
-    uint32_t by_proxy = 0;
     if (!survives_a_rollback(f) && fanout_expected(f))
         fanout_wait_responsive(f, host_now() + smaller(host_now() - f->started + STRAGGLER_DELAY, fanout_patience(f)));
     if (survives_a_rollback(f))
         return E_OK;
     fanout_begin(&marks, f->fs, RPC_MARK, f->header.object, buffer_join(SLICE_OF(vote), NO_BYTES));
-    fanout_send(&marks, marks.header.epoch == f->header.epoch ? fanout_with(f, E_OK) : 0);
-    if (!await_marks(&marks, 0, 2 * fanout_patience(&marks)) && fs_has_level(f->fs, LEVEL_PROXY_MARKS))
-        for (uint32_t i = 0; i < marks.placement.count; i++)
-            if ((fanout_pending(&marks) | fanout_with(&marks, E_AGAIN)) >> i & 1 && mark_by_proxy(&marks, i))
-                by_proxy |= 1u << i;
-    const bool lasts = await_late_marks(&marks, by_proxy) || survives_a_rollback(f);
+    const bool is_lasting = marks.header.epoch == f->header.epoch && await_marks(f, &marks);
     fanout_end(&marks);
-    return lasts ? E_OK : E_AGAIN;
+    return is_lasting ? E_OK : E_AGAIN;
 }

@@ -167,7 +167,10 @@ static err_t offer_on_each_base(struct file *file, struct commit *commit)
     const uint64_t deadline = host_now() + RPC_PATIENCE;
     for (;;) {
         const uint64_t base = file->inode.value->history.version;
+        const bool was_urgent = offer_is_urgent(file);
         const err_t err = try_offer(file, commit);
+        if (err == E_CONFLICT && was_urgent != offer_is_urgent(file))
+            continue;
         if (err != E_CONFLICT || file->inode.value->history.version == base || host_now() >= deadline)
             return err;
         file->nodes.patience /= LATECOMER_DIVISOR;
@@ -180,7 +183,8 @@ static err_t try_commit_writes(struct file *file, void *context)
 {
     struct commit *commit = context;
     if (!commit->is_alone && may_offer(file, commit) && fs_has_level(file->fs, LEVEL_JOINT_COMMITS)) {
-        const err_t rival = file->nodes.expected > 1 ? E_BUSY : handover_request(file->fs, file->inode.value);
+        const bool must_offer = file->nodes.expected > 1 || offer_is_urgent(file);
+        const err_t rival = must_offer ? E_BUSY : handover_request(file->fs, file->inode.value);
         if (!rival)
             return commit_try(file, commit);
         if (rival == E_CONFLICT && !commit->was_stale) {

@@ -5,6 +5,7 @@
 #include "files/accounts/usage.h"
 #include "files/joint/joint.h"
 #include "quorum/garbage.h"
+#include "quorum/lease.h"
 
 #define COMBINERS_MAX     64u /* on a server; each is a task */
 #define IDLE_TIME         SECOND
@@ -18,6 +19,7 @@ struct combiner {
     struct offer *offers; /* in the order of their arrival, without those of the commit in flight */
     struct gathering gathering;
     struct queue_places places;
+    bool has_urgent_offer; /* one has come since the last commit, and may come again */
     struct event changed;
 };
 
@@ -192,6 +194,7 @@ static void commit_ready(struct fs *fs, struct combiner *c)
         return;
     const err_t verdict = merge_and_commit(fs, &c->inode, offers, fs->roster->epoch);
     queues_leave(fs, &c->places);
+    c->has_urgent_offer &= verdict == E_CONFLICT;
     c->gathering = gathering_after(gathering_of(offers), count_offers(offers) + count_offers(c->offers), began_at);
     if (verdict == E_CONFLICT)
         (void)update_inode(fs, c);
@@ -202,9 +205,18 @@ static void commit_ready(struct fs *fs, struct combiner *c)
     reaper_throttle(fs);
 }
 
+/* Blocks. Rule 7. The base with which it answers must not change again, as one with an intent would. */
+static void hold_base(struct fs *fs, struct combiner *c)
+{
+    (void)queues_await_front(fs, &c->places, c->id);
+    (void)record_remove_intent(fs, c->id);
+}
+
 /* Blocks. */
 static void take_step(struct fs *fs, struct combiner *c)
 {
+    if (c->has_urgent_offer)
+        hold_base(fs, c);
     if (update_inode(fs, c) != E_OK || fs->accounts->is_warned) { /* only a server that writes is warned itself */
         while (c->offers)
             end_offer(fs, c, take_offer(&c->offers), E_NOT_SUPPORTED);
@@ -228,9 +240,11 @@ static void combiner_task(struct fs *fs, void *argument)
     do {
         while (c->offers)
             take_step(fs, c);
-        queues_leave(fs, &c->places);
+        if (!c->has_urgent_offer)
+            queues_leave(fs, &c->places);
         host_wait(&c->changed, host_now() + IDLE_TIME);
     } while (c->offers);
+    queues_leave(fs, &c->places);
     struct combiner **link = &fs->joint->combiners;
     while (*link != c)
         link = &(*link)->next;
@@ -241,14 +255,22 @@ static void combiner_task(struct fs *fs, void *argument)
 
 /* ---- receiving ---- */
 
-/* NULL if the server will not have one. It leaves a file that it has closed to those that still write it. */
-static struct combiner *combiner_of(struct fs *fs, uint64_t id)
+static struct combiner *find_combiner(const struct fs *fs, uint64_t id)
+{
+    struct combiner *c = fs->joint->combiners;
+    while (c && c->id != id)
+        c = c->next;
+    return c;
+}
+
+/* NULL if the server will not have one. It leaves a file that it has closed to those that still write it, unless the
+ * offer is urgent. */
+static struct combiner *add_combiner(struct fs *fs, uint64_t id, bool is_urgent)
 {
     uint32_t count = 0;
-    for (struct combiner *c = fs->joint->combiners; c; c = c->next, count++)
-        if (c->id == id)
-            return c;
-    if (count == COMBINERS_MAX || !fs->roster || !file_find(fs, id))
+    for (const struct combiner *c = fs->joint->combiners; c; c = c->next)
+        count++;
+    if (count == COMBINERS_MAX || !fs->roster || (!is_urgent && !file_find(fs, id)))
         return NULL;
     struct combiner *c = allocate(sizeof *c);
     *c = (struct combiner){.next = fs->joint->combiners, .id = id};
@@ -293,6 +315,13 @@ static struct offer *find_offer(struct combiner *c, uint32_t node, struct offer_
     return *link;
 }
 
+void combiner_return_offers(struct fs *fs, uint64_t id)
+{
+    struct combiner *c = find_combiner(fs, id);
+    while (c && c->offers)
+        end_offer(fs, c, take_offer(&c->offers), E_CONFLICT);
+}
+
 void combiner_serve(struct fs *fs, struct envelope *request)
 {
     struct offer_part part;
@@ -302,8 +331,12 @@ void combiner_serve(struct fs *fs, struct envelope *request)
         return;
     }
     node_set_remove(&fs->rpc->suspects, request->node);
-    struct combiner *c = combiner_of(fs, request->header.object);
-    if (!c) {
+    struct offer_head head;
+    const bool is_urgent = !part.start && slice_get(bytes, &head, sizeof head) && head.flags & OFFER_IS_URGENT;
+    struct combiner *c = find_combiner(fs, request->header.object);
+    if (!c)
+        c = add_combiner(fs, request->header.object, is_urgent);
+    if (!c || (is_urgent && (fs->lease->is_cut_off || rpc_is_distant(fs, c->id)))) {
         rpc_reply(fs, request, E_NOT_SUPPORTED, NULL);
         return;
     }
@@ -315,6 +348,7 @@ void combiner_serve(struct fs *fs, struct envelope *request)
     if (request->node != fs->node)
         invite_own_writes(fs, c);
     offer->heard_at = host_now();
+    c->has_urgent_offer |= is_urgent && request->node != fs->node;
     host_wake(&c->changed);
     if (!part.start && !has_room_for(fs, offer)) { /* it learns of the next base, and comes again */
         offer->request = request;

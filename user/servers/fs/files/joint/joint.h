@@ -14,7 +14,11 @@
  * 4. The chunks of an offer belong to its server until the offer is committed.
  * 5. Safety does not depend on there being one combiner, or on any server using it.
  * 6. A writer with a journal offers only on a base that its journal has claimed, and first records what the offer
- *    replaces. The inode keeps that tenure only if all offers of the commit are of this kind. */
+ *    replaces. The inode keeps that tenure only if all offers of the commit are of this kind.
+ * 7. Recalled writes are *urgent* if their server is slow to reach a majority. An attempt of its own would take it six
+ *    round trips, and any other change would undo it. So it offers them to a replica of the inode, which takes one.
+ *    That combiner keeps its place in the inode's queue while an urgent offer comes again on a newer base. One
+ *    that is slow or cut off itself declines, and the writes then take the usual way. */
 #pragma once
 
 #include "files/file.h"
@@ -29,7 +33,11 @@ struct PACKED offer_part {
     uint32_t start, offer_bytes;
 };
 
-enum offer_flags { OFFER_CLEARS_SET_IDS = 1, OFFER_KEEPS_TENURE = 2 /* from LEVEL_MEMBERS on */ };
+enum offer_flags {
+    OFFER_CLEARS_SET_IDS = 1,
+    OFFER_KEEPS_TENURE = 2, /* from LEVEL_MEMBERS on */
+    OFFER_IS_URGENT = 4     /* see rule 7. Release 0.7 ignores it */
+};
 
 /* An offer begins with this, and then has its pieces. */
 struct PACKED offer_head {
@@ -76,12 +84,15 @@ struct joint {
     size_t offered_bytes; /* the memory of the offers that they hold */
 };
 
-/* offer.c. Blocks. Offers the writes on file->inode, and then adopts a newer inode if there is one. The errors are
+/* offer.c */
+bool offer_is_urgent(const struct file *file);
+/* Blocks. Offers the writes on file->inode, and then adopts a newer inode if there is one. The errors are
  * those of a verdict, except that an unknown outcome gives E_IO. */
 err_t offer_writes(struct file *file, uint32_t lease, bool keeps_tenure);
 
-/* combiner.c. Takes the request, and does not block. */
-void combiner_serve(struct fs *fs, struct envelope *request);
+/* combiner.c. Neither blocks. */
+void combiner_serve(struct fs *fs, struct envelope *request); /* It takes the request. */
+void combiner_return_offers(struct fs *fs, uint64_t id);      /* Those that are in no commit get E_CONFLICT. */
 
 /* merge.c */
 struct offer {

@@ -2,6 +2,25 @@
 #include "files/joint/joint.h"
 #include "quorum/lease.h"
 
+bool offer_is_urgent(const struct file *file)
+{
+    return file->permits.recallers.first && !file->permits.is_declined && rpc_is_distant(file->fs, file->id);
+}
+
+/* 0 if there is none. */
+static uint32_t choose_combiner(const struct file *file)
+{
+    struct fs *fs = file->fs;
+    const uint32_t writer = value_writer(file->inode.value);
+    const struct placement placement = rpc_place(fs, file->id);
+    for (uint32_t i = 0; i < placement.count && offer_is_urgent(file); i++) {
+        const uint32_t node = placement.replicas[i].node;
+        if (node != fs->node && !rpc_lags(fs, node, file->id) && !rpc_is_silent(fs, node))
+            return node;
+    }
+    return writer && !rpc_lags(fs, writer, file->id) ? writer : 0;
+}
+
 static void add_piece(struct array *to, uint64_t offset, uint64_t chunk, struct slice data)
 {
     const struct offer_piece piece = {offset, chunk, (uint32_t)data.bytes};
@@ -26,6 +45,8 @@ static struct array encode_offer(const struct file *file, bool keeps_tenure)
     uint8_t flags = keeps_tenure ? OFFER_KEEPS_TENURE : 0;
     if (file->origin.clears_set_ids)
         flags |= OFFER_CLEARS_SET_IDS;
+    if (offer_is_urgent(file))
+        flags |= OFFER_IS_URGENT;
     const struct offer_head head = {.base_version = file->inode.value->history.version,
                                     .written_ns = file->written_ns,
                                     .buffered_bytes = file->buffered_bytes,
@@ -132,11 +153,16 @@ err_t offer_writes(struct file *file, uint32_t lease, bool keeps_tenure)
 {
     struct fs *fs = file->fs;
     const uint64_t base_version = file->inode.value->history.version, operation = fs_token(fs);
-    const uint32_t combiner = value_writer(file->inode.value);
-    if (!combiner || rpc_lags(fs, combiner, file->id))
+    const uint32_t combiner = choose_combiner(file);
+    if (!combiner)
         return E_NOT_SUPPORTED;
     TRY(confirm_lease(fs, lease));
+    const bool is_urgent = offer_is_urgent(file);
     err_t err = send_offer(file, combiner, operation, keeps_tenure);
+    if (is_urgent && err != E_OK && err != E_CONFLICT)
+        file->permits.is_declined = true;
+    if (is_urgent && err == E_NOT_SUPPORTED) /* the last writer may still take it */
+        return E_CONFLICT;
     if (err != E_OK && err != E_CONFLICT && err != E_NOT_SUPPORTED)
         err = find_outcome(file, operation, base_version);
     if (!err && file->inode.value->history.version == base_version) /* the verdict had no room for the value */

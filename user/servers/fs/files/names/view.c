@@ -324,10 +324,24 @@ static err_t repeat(struct fs *fs, struct queue_places *places, err_t (*operatio
     return E_CORRUPT;
 }
 
+/* Blocks. A long wait for the roster is part of the time without a majority. */
+static err_t await_volume(struct fs *fs)
+{
+    if (fs->roster)
+        return E_OK;
+    const uint64_t began_at = host_now();
+    TRY(volume_open(fs));
+    struct retry retry = {.deadline = began_at + PATIENCE};
+    while (host_now() > began_at + RPC_PATIENCE && !register_reaches_majority(fs, ROOT_INODE))
+        if (!retry_again(&retry))
+            return E_IO;
+    return E_OK;
+}
+
 err_t view_run(struct fs *fs, err_t (*operation)(struct view *, void *), void *context)
 {
     struct queue_places places = {0};
-    TRY(volume_open(fs));
+    TRY(await_volume(fs));
     const err_t err = repeat(fs, &places, operation, context);
     queues_leave(fs, &places);
     return err;

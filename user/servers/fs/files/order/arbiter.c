@@ -232,8 +232,6 @@ static err_t await_commit(struct fs *fs, uint64_t id, struct call *recall, uint6
             return E_OK;
         if (is_cut_off && has_lost_lease(fs, node)) /* the detour has taken long */
             return recall->err;
-        if (verdict == SERVER_WORKS && rpc_is_slow(fs, node, id)) /* it would need a dozen round trips for that */
-            (void)record_remove_intent(fs, id);
         if (verdict == SERVER_WORKS)
             retry = retry_for(2 * SILENCE);
         if (!retry_again(&retry))

@@ -1,5 +1,6 @@
 /* Asks for permits, and serves their recalls. permits.h has the rules. */
 #include "files/file.h"
+#include "files/joint/joint.h"
 #include "quorum/lease.h"
 
 #define READER_REST  4u                      /* times its last wait */
@@ -249,6 +250,7 @@ void permits_end_batch(struct file *file)
 {
     if (!file->permits.calls)
         file->permits.batch = 0;
+    file->permits.is_declined = false;
     if (file->permits.recallers.first)
         ids_set(&file->fs->queues->awaited, file->id, false);
     for (;;) {
@@ -308,6 +310,8 @@ void permits_serve_recall(struct fs *fs, struct envelope *request)
     }
     const bool has_task = file->permits.recallers.first;
     queue_push(&file->permits.recallers, request);
+    if (offer_is_urgent(file)) /* its own offer may be among them */
+        combiner_return_offers(fs, file->id);
     if (has_task)
         return;
     ids_set(&fs->queues->awaited, file->id, true);

@@ -77,6 +77,7 @@ struct permits {
     uint32_t writers;       /* This many openers have `is_writer`. */
     uint64_t reads_from;    /* Before this time, the server asks for no permit to read. */
     struct queue recallers; /* These recalls wait for the commit. */
+    bool is_declined;       /* An urgent offer of that commit has failed (files/joint/joint.h). */
 };
 
 struct permit {

@@ -37,9 +37,8 @@ err_t mirror_map(const struct opener *o, const struct file_memory_in *in, struct
         return E_NOT_SUPPORTED;
     if (!(o->flags & OPEN_READ))
         return E_ACCESS;
-    err_t err = opener_enter_to_read(o, smaller(in->first, FILE_BYTES_MAX), UINT64_MAX);
-    if (!err)
-        err = prepare(o, in, origin, is_alone, out);
+    TRY(opener_enter_to_read(o, smaller(in->first, FILE_BYTES_MAX), UINT64_MAX));
+    err_t err = prepare(o, in, origin, is_alone, out);
     if (err == E_NO_MEMORY) {
         private_drop_unused();
         err = prepare(o, in, origin, is_alone, out);
