@@ -16,7 +16,7 @@
 #include "quorum/read_leases.h"
 #include "store/store.h"
 
-#define LONGEST_WAIT    (15 * SECOND) /* "several seconds" */
+#define LONGEST_WAIT    (15 * SECOND) /* "several seconds", for one fault */
 #define LONGEST_FAILURE (30 * SECOND)
 #define LATEST_COMMIT   (5 * SECOND) /* "about a second" */
 #define LAGGARD_WAIT    (8 * SECOND) /* the same beside a node that lags or is lost */
@@ -34,7 +34,8 @@ PROBE(register_read);
 PROBE(leases_take);
 
 static struct service services[CLUSTER_NODES_MAX + 1];
-static uint64_t impaired_at; /* when any node was last lost, or had a bad link */
+static uint64_t impaired_at;        /* when any node was last lost, or had a bad link */
+static uint64_t doubly_impaired_at; /* when any node last missed one voter, and needed a slow one in its place */
 
 static bool is_running(uint32_t node)
 {
@@ -98,6 +99,8 @@ static void watch_node(uint32_t node, const struct node_set *voters, uint32_t ab
         s->troubled_at = s->slowed_at = true_now();
     if (missing + slow > spare || world.delay_percent)
         s->slowed_at = true_now();
+    if (is_member && missing && slow)
+        doubly_impaired_at = true_now();
     if (!is_member || missing || slow)
         impaired_at = true_now();
     if (!is_running(node) || missing < s->missing || (is_member && missing <= spare) ||
@@ -189,8 +192,9 @@ void service_note_call(struct observed_call call, uint64_t since_at, err_t err)
         expect_that(now <= larger(begun_at, hopeful_at) + LONGEST_FAILURE, "a call gives EIO after 20 to 30 seconds",
                     call);
     }
+    const uint64_t faults = doubly_impaired_at < call.begun_at ? 1 : 2;
     if (!err && s->slowed_at < call.begun_at)
-        expect_that(now <= begun_at + LONGEST_WAIT, "a write can wait for several seconds", call);
+        expect_that(now <= begun_at + faults * LONGEST_WAIT, "a write can wait for several seconds", call);
     expect_that(!has_late_commit(call.fs, now - s->slowed_at), "other writes are committed after about a second", call);
 }
 
