@@ -3,6 +3,8 @@
 
 #include <base/format.h>
 
+#define SHORT_WAIT SECOND /* for a mutex, after which a call still makes its own attempt: the outage may be over */
+
 bool fs_has_level(struct fs *fs, uint32_t level)
 {
     if (fs->level < level)
@@ -49,14 +51,19 @@ struct lock_name fs_lock_name(const char *kind, uint64_t inode, uint32_t node)
 void mutex_lock(struct mutex *mutex)
 {
     const uint32_t failures = mutex->failures;
+    uint64_t waits_since = 0;
     mutex->waiters++;
-    while (mutex->held || (mutex->failed_waiters && mutex->failures == failures))
+    while (mutex->held || (mutex->failed_waiters && mutex->failures == failures)) {
+        if (!waits_since)
+            waits_since = host_now();
         host_wait(&mutex->released, DEADLINE_NEVER);
+    }
     mutex->waiters--;
     mutex->held = true;
-    mutex->has_failed = mutex->failures != failures;
-    if (mutex->has_failed)
+    if (mutex->failures != failures) {
+        mutex->has_failed = host_now() > waits_since + SHORT_WAIT;
         mutex->failed_waiters--;
+    }
 }
 
 void mutex_fail(struct mutex *mutex)

@@ -110,7 +110,8 @@ static inline void hash_add(struct hash_table *t, struct hash_link *link, uint64
 }
 
 void mutex_lock(struct mutex *mutex);
-/* The holder gives up. Those that wait fail too, and get the mutex before any newcomer, who might hold it as long. */
+/* The holder gives up. Those that wait get the mutex before any newcomer, who might hold it as long. They fail too,
+ * unless they have only just come. */
 void mutex_fail(struct mutex *mutex);
 void mutex_unlock(struct mutex *mutex);
 void pause_for(uint64_t duration);

@@ -232,7 +232,7 @@ void write_place_set(struct write_place *written, struct write_place from);
 
 /* commit.c */
 err_t file_commit(struct file *file); /* the writes */
-/* Without the mutex. For a sync: waits for the other syncs that are likely to share its commit, or for that commit. */
+/* Without the mutex. For a sync: waits for the other syncs that are likely to share its commit, until it begins. */
 void file_gather_syncs(struct file *file);
 /* For a combiner's copy of a file, which has the blocks of the offers. Makes one attempt. */
 err_t file_commit_jointly(struct file *file, uint32_t epoch, bool keeps_tenure, bool *maybe_applied);

@@ -96,12 +96,13 @@ enum verdict probes_await(struct fs *fs, struct call *call, uint64_t id)
     return SERVER_SUSPECTED;
 }
 
-static bool reaches_majority(struct fs *fs, uint64_t id)
+/* The asker is reached if it gets the answer. */
+static bool reaches_majority(struct fs *fs, const struct envelope *probe)
 {
-    const struct placement placement = rpc_place(fs, id);
+    const struct placement placement = rpc_place(fs, probe->header.object);
     uint32_t heard = 0;
     for (uint32_t i = 0; i < placement.count; i++) {
-        if (rpc_is_silent(fs, placement.replicas[i].node))
+        if (placement.replicas[i].node != probe->node && rpc_is_silent(fs, placement.replicas[i].node))
             rpc_ping(fs, placement.replicas[i].node); /* it may have returned unnoticed */
         else
             heard |= 1u << i;
@@ -117,7 +118,7 @@ static void answer_task(struct fs *fs, void *unused)
         const bool has_lease = confirm_own_lease(fs) == E_OK;
         while (probes.first) {
             struct envelope *request = queue_pop(&probes);
-            rpc_reply(fs, request, has_lease && reaches_majority(fs, request->header.object) ? E_OK : E_IO, NULL);
+            rpc_reply(fs, request, has_lease && reaches_majority(fs, request) ? E_OK : E_IO, NULL);
         }
     }
     fs->probes->has_task = false;

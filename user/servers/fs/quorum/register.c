@@ -504,7 +504,7 @@ static bool await_next_attempt(struct proposal *batch, size_t count, struct retr
     }
     /* The rivals' rounds rise during a pause, so a ballot just above the known ones would be rejected each time. */
     batch->fs->registers->round += (uint64_t)OVERTAKE_ROUNDS << 2 * smaller(retry->attempts, 6);
-    if (is_next)
+    if (is_next && !batch->lacks_marks)
         retry->deadline += host_now() - began_at;
     if (has_progress) {
         retry->deadline = host_now() + PATIENCE;

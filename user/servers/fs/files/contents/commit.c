@@ -226,14 +226,9 @@ void file_gather_syncs(struct file *file)
     if (!file->commit_at)
         return;
     file->arrivals++;
-    while (file->batches == batches) {
-        if (file->is_committing)
-            host_wait(&file->batch_ended, DEADLINE_NEVER);
-        else if (file->arrivals < file->syncs.expected && host_now() < deadline)
-            host_wait(&file->batch_ended, deadline);
-        else
-            return;
-    }
+    while (file->batches == batches && !file->is_committing && file->arrivals < file->syncs.expected &&
+           host_now() < deadline)
+        host_wait(&file->batch_ended, deadline);
 }
 
 err_t file_commit(struct file *file)
