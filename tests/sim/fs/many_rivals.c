@@ -13,17 +13,19 @@ static void waiter_task(struct fs *unused)
     mutex_unlock(&contended);
 }
 
-/* The holder's next call would otherwise take the mutex first, and the waiter would fail only after both. */
-static void fail_waiters_first(void)
+/* The holder's next call would otherwise take the mutex first, and the waiter would fail only after both. A waiter
+ * that has only just come is first too, but makes its own attempt. */
+static void fail_waiters_first(uint64_t wait, bool fails)
 {
     mutex_lock(&contended);
     spawn(NULL, waiter_task);
     while (!contended.waiters)
         pause_for(MILLISECOND);
+    pause_for(wait);
     mutex_fail(&contended);
     mutex_unlock(&contended);
     mutex_lock(&contended);
-    EXPECT(has_waiter_failed && !contended.has_failed);
+    EXPECT(!contended.waiters && has_waiter_failed == fails && !contended.has_failed);
     mutex_unlock(&contended);
 }
 
@@ -43,7 +45,8 @@ static void remember_writers_of_two_roles(bool is_applied)
 
 void scenario_many_rivals(void)
 {
-    fail_waiters_first();
+    fail_waiters_first(2 * SECOND, true);
+    fail_waiters_first(MILLISECOND, false);
     remember_writers_of_two_roles(true);
     remember_writers_of_two_roles(false);
 }
