@@ -125,12 +125,6 @@ bool queues_await_front(struct fs *fs, struct queue_places *places, uint64_t id)
     return false;
 }
 
-bool queues_jump_to_front(struct fs *fs, struct queue_places *places, uint64_t id)
-{
-    places->is_starved = true;
-    return queues_await_front(fs, places, id);
-}
-
 /* Blocks. E_CONFLICT: the value is stale. Without the promise only a read tells that, and it costs less than a prepare
  * phase in vain. */
 static err_t check_current(struct fs *fs, const struct value *value)

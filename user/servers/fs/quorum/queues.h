@@ -26,7 +26,7 @@
 struct queue_places {
     struct array held; /* see queues.c */
     uint64_t since;    /* when it first queued */
-    bool is_starved;   /* however long that was */
+    bool is_starved;   /* however long that was, so it goes ahead of the others */
 };
 
 struct queues {
@@ -41,8 +41,6 @@ struct queues {
 err_t queues_admit(struct fs *fs, struct queue_places *places, const struct value *value);
 /* Blocks until this server is at the front of that register's queue. Returns whether it has got a new place. */
 bool queues_await_front(struct fs *fs, struct queue_places *places, uint64_t id);
-/* The same, but ahead of the others: this server is starved from now on. */
-bool queues_jump_to_front(struct fs *fs, struct queue_places *places, uint64_t id);
 void queues_leave(struct fs *fs, struct queue_places *places);
 bool queues_has_others(const struct fs *fs, const struct queue_places *places); /* places of this server */
 void queues_serve(struct fs *fs, struct envelope *request); /* takes the request, and does not block */

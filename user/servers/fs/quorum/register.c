@@ -161,7 +161,9 @@ static void end_phase(struct proposal *p)
     const uint32_t granted = fanout_with(f, E_OK),
                    rejected = fanout_with(f, E_CONFLICT) | fanout_with(f, E_STALE_FENCE);
     p->was_rejected = rejected != 0;
-    p->was_answered = p->has_promises || paxos_is_quorum(f->placement.config, granted | rejected);
+    /* A store that lags an epoch behind may have no working disk. */
+    const uint32_t lagging = f->header.epoch == p->fs->roster->epoch ? fanout_with(f, E_STALE_FENCE) : 0;
+    p->was_answered = p->has_promises || paxos_is_quorum(f->placement.config, (granted | rejected) & ~lagging);
     p->was_outbid = rejected && !paxos_is_quorum(f->placement.config, granted) &&
                     (p->was_answered || paxos_is_quorum(f->placement.config, granted | rejected | fanout_expected(f)));
     p->has_promises = p->phase == PHASE_PREPARE && paxos_is_quorum(f->placement.config, granted);
@@ -480,6 +482,16 @@ static void give_way(const struct proposal *p, bool has_quorum)
     pause_for(host_random() % (4 * phase + 1));
 }
 
+/* Blocks. The time in the queue does not count, since the queue is left if no majority answers. */
+static bool await_front(const struct proposal *p, struct retry *retry, struct queue_places *places)
+{
+    const uint64_t began_at = host_now();
+    const bool is_next = queues_await_front(p->fs, places, p->id);
+    if ((is_next || p->was_answered) && !p->lacks_marks)
+        retry->deadline += host_now() - began_at;
+    return is_next;
+}
+
 /* Blocks. To be outbid among a quorum is no reason to give up, unless the quorum's votes would not count. */
 static bool await_next_attempt(struct proposal *batch, size_t count, struct retry *retry, struct queue_places *places)
 {
@@ -491,26 +503,25 @@ static bool await_next_attempt(struct proposal *batch, size_t count, struct retr
         is_contended &= has_quorum;
         has_progress &= p->err != E_AGAIN || (p->was_outbid && p->was_answered && !p->lacks_marks);
     }
-    const uint64_t began_at = host_now();
-    const bool may_queue = is_contended && count == 1 && !queues_has_others(batch->fs, places);
-    if (may_queue && !batch->sent) {
-        unclaim_all(batch->fs, batch, count); /* the server at the front may need the claim, or the promise */
-        is_next = queues_await_front(batch->fs, places, batch->id);
-        claim_all(batch->fs, batch, count);
-    } else if (retry->attempts > 1) {
-        is_next = may_queue && queues_jump_to_front(batch->fs, places, batch->id);
-        if (!is_next)
-            give_way(batch, is_contended);
-    }
-    /* The rivals' rounds rise during a pause, so a ballot just above the known ones would be rejected each time. */
-    batch->fs->registers->round += (uint64_t)OVERTAKE_ROUNDS << 2 * smaller(retry->attempts, 6);
-    if (is_next && !batch->lacks_marks)
-        retry->deadline += host_now() - began_at;
     if (has_progress) {
         retry->deadline = host_now() + PATIENCE;
         for (struct proposal *p = batch; p < batch + count; p++)
             p->claim.answered_at = host_now();
     }
+    const bool may_queue = is_contended && count == 1 && !queues_has_others(batch->fs, places);
+    if (may_queue && !batch->sent) {
+        unclaim_all(batch->fs, batch, count); /* the server at the front may need the claim, or the promise */
+        is_next = await_front(batch, retry, places);
+        (void)await_unclaimed(batch->fs, batch, count, &retry->deadline);
+        claim_all(batch->fs, batch, count);
+    } else if (retry->attempts > 1) {
+        places->is_starved |= may_queue;
+        is_next = may_queue && await_front(batch, retry, places);
+        if (!is_next)
+            give_way(batch, is_contended);
+    }
+    /* The rivals' rounds rise during a pause, so a ballot just above the known ones would be rejected each time. */
+    batch->fs->registers->round += (uint64_t)OVERTAKE_ROUNDS << 2 * smaller(retry->attempts, 6);
     return is_next || retry_again(retry); /* a pause at the front would delay the others */
 }
 
