@@ -307,7 +307,7 @@ op set_partition_groups 96 "As `set_partition_plan`, which keeps a partition's g
   out string refusal[255]
   fail E_NO_RIGHT, E_BAD_MESSAGE
 
-op awaits_storage 97 "Whether a job makes no progress until /data has space or is available again"
+op is_hindered 97 "Whether the job's reason tells of something that a person may have to repair: it waits for /data, or a task cannot be saved or restored"
   in  u64 job
-  out bool awaits
+  out bool is_hindered
   fail E_NOT_FOUND

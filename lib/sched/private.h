@@ -602,6 +602,7 @@ void moves_note_failed_restore(struct sched_move *move);
 uint64_t moves_restore_delay_ms(uint32_t tries);
 /* False: it has nothing to say. */
 bool moves_reason(const struct sched_job *job, char *to, uint32_t capacity);
+bool moves_have_trouble(const struct sched_job *job); /* a task cannot be saved or restored */
 
 /* members.c, cuts.c and barriers.c: all are for jobs with `members`. */
 void members_review(struct sched *s, struct sched_job *job);

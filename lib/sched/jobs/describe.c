@@ -124,8 +124,10 @@ static void waiting_output_reason(const struct sched_job *job, uint32_t waiting,
                     waiting, waiting == 1 ? "" : "s");
 }
 
-bool sched_awaits_storage(const struct sched *s, const struct sched_job *job)
+bool sched_is_hindered(const struct sched *s, const struct sched_job *job)
 {
+    if (job->spec.movable && moves_have_trouble(job))
+        return true;
     return tasks_with_waiting_output(job) > 0 || (job_pending(job) && !job_gate(s, job) && job_awaits_history(s, job));
 }
 

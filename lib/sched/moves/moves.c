@@ -457,6 +457,14 @@ static const char *trouble_of(const struct sched_task *task)
     return row->state == TASK_WAITING ? "is not restored" : NULL;
 }
 
+bool moves_have_trouble(const struct sched_job *job)
+{
+    for (const struct sched_task *task = job->tasks; task; task = task->next)
+        if (task->move->row.reason[0] && trouble_of(task))
+            return true;
+    return job->members && job->members->move.row.reason[0];
+}
+
 bool moves_reason(const struct sched_job *job, char *to, uint32_t capacity)
 {
     for (const struct sched_task *task = job->tasks; task; task = task->next) {

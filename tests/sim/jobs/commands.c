@@ -289,7 +289,7 @@ static void scheduler_summary(struct sched_job *job)
 #define scheduler_all_nodes         ONLY_READS
 #define scheduler_partition_members ONLY_READS
 #define scheduler_fits              scheduler_explain
-#define scheduler_awaits_storage    ONLY_READS
+#define scheduler_is_hindered       ONLY_READS
 #define scheduler_announcement      ONLY_READS
 
 static const struct message {

@@ -99,6 +99,8 @@ def test_a_checkpoint_counts(cluster, alice):
     cluster.wait_until(lambda: all(over_quota(alice(f"on {node} ln -sf x /data/home/alice/link")) for node in (1, 2, 3)),
                        "it holds", HANG_S)
     assert over_quota(alice("timeout 20 job suspend saved"))
+    ok(alice("run --job --name often --checkpoint 1s sleep 999"))
+    assert "is not saved" in ok(alice("job wait often 2>&1 | { grep -m1 quota; job stop often; }"))
     shell(cluster, "fs quota alice --bytes none")
     ok(alice("job suspend saved"))
     pages = int(shell(cluster, "cat /data/.jobs/checkpoints/*/*.pages | wc -c"))

@@ -615,8 +615,8 @@ struct sched_job *sched_find_name(const struct sched *s, const char *name, uint3
 /* The job that a host name stands for, which is the same for all callers. */
 struct sched_job *sched_find_host(const struct sched *s, const char *name, uint32_t classes);
 void sched_describe(const struct sched *s, const struct sched_job *job, struct job_row *row_out);
-/* Whether its output or its history has to be stored in /data before it can go on. */
-bool sched_awaits_storage(const struct sched *s, const struct sched_job *job);
+/* Whether its output or its history waits for /data, or one of its tasks cannot be saved or restored. */
+bool sched_is_hindered(const struct sched *s, const struct sched_job *job);
 void sched_summarize(const struct sched *s, const struct sched_job *job, struct job_summary *summary_out);
 /* The waiting jobs with an id above `after`. Returns the number of rows. */
 uint32_t sched_waits(struct sched *s, uint64_t after, struct job_wait_row *rows_out, uint32_t capacity);

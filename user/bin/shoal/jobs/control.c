@@ -36,8 +36,11 @@ err_t await_finish(struct job_row *job, bool shows_progress)
         warned = err != E_OK;
         if (err || control_job_is_finished(job) || !job->reason[0] || strcmp(job->reason, examined) == 0)
             continue;
+        bool is_hindered;
+        if (control_job_is_hindered(control(), job, &is_hindered))
+            continue;
         strlcpy(examined, job->reason, sizeof examined);
-        if (control_job_awaits_storage(control(), job)) {
+        if (is_hindered) {
             fputs(terminal ? "\r\033[K" : "", stderr);
             fail("%s", job->reason);
         }

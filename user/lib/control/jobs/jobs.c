@@ -171,12 +171,13 @@ err_t control_job_refresh(struct control *c, struct job_row *job, uint32_t wait_
 }
 
 /* A scheduler up to release 0.7 says it only in the job's reason. */
-bool control_job_awaits_storage(struct control *c, const struct job_row *job)
+err_t control_job_is_hindered(struct control *c, const struct job_row *job, bool *is_hindered_out)
 {
-    bool awaits = false;
-    if (SCHEDULER_CALL(c, awaits_storage, job->id, &awaits) == E_BAD_SYSCALL)
-        return strstr(job->reason, "/data") != NULL;
-    return awaits;
+    const err_t err = SCHEDULER_CALL(c, is_hindered, job->id, is_hindered_out);
+    if (err != E_BAD_SYSCALL)
+        return err;
+    *is_hindered_out = strstr(job->reason, "/data") != NULL;
+    return E_OK;
 }
 
 err_t control_job_wait(struct control *c, struct job_row *job, uint64_t deadline)

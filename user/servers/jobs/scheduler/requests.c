@@ -380,18 +380,18 @@ static err_t handle_label(struct request *r, const struct scheduler_label_in *in
     return change_end();
 }
 
-static err_t handle_awaits_storage(struct request *r, const struct scheduler_awaits_storage_in *in,
-                                   struct scheduler_awaits_storage_out *out)
+static err_t handle_is_hindered(struct request *r, const struct scheduler_is_hindered_in *in,
+                                struct scheduler_is_hindered_out *out)
 {
     const struct sched_job *job = sched_find(sched, in->job);
     if (!job)
         return E_NOT_FOUND;
-    out->awaits = sched_awaits_storage(sched, job);
+    out->is_hindered = sched_is_hindered(sched, job);
     return E_OK;
 }
 
 const struct scheduler_server scheduler_handlers = {
-    .awaits_storage = handle_awaits_storage,
+    .is_hindered = handle_is_hindered,
     .submit = handle_submit,
     .find = handle_find,
     .list = handle_list,

@@ -80,8 +80,8 @@ const struct job_node_row *control_job_node(const struct control_job_nodes *node
 err_t control_node_label(struct control *c, const char *node, char *const *changes);
 /* The scheduler learns of a new node a moment after it has joined. */
 bool control_job_node_is_known(struct control *c, uint32_t node);
-/* Whether the job makes no progress until /data has space, or is available again. */
-bool control_job_awaits_storage(struct control *c, const struct job_row *job);
+/* As scheduler.is_hindered. */
+err_t control_job_is_hindered(struct control *c, const struct job_row *job, bool *is_hindered_out);
 
 /* ---- job_list.c ---- */
 

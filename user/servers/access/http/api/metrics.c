@@ -1,4 +1,5 @@
-/* /metrics in the Prometheus text format. docs/operations/monitoring.md lists the series. */
+/* /metrics in the Prometheus text format. docs/operations/monitoring.md lists the series, and
+ * docs/programming/add-a-message.md says how to add one. */
 #include "access.h"
 #include "http/http.h"
 #include "http/protocol/tls.h"

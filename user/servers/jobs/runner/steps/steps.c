@@ -23,6 +23,7 @@ struct batch {
     uint64_t job, token;
     uint32_t reader;
     struct step_list list;
+    size_t records_held; /* by its memory, which a merge does not shrink */
 };
 
 static struct {
@@ -75,7 +76,7 @@ static void backlog_thread(void)
             pause_ms(STEPS_STORE_MS);
         free(b->list.records);
         os_mutex_lock(&backlog.lock);
-        backlog.records -= b->list.count;
+        backlog.records -= b->records_held;
         free(b);
     }
     ASSERT(!backlog.records);
@@ -92,7 +93,7 @@ static bool put_off(struct batch *b)
         *kept = *b;
         kept->next = backlog.batches;
         backlog.batches = kept;
-        backlog.records += b->list.count;
+        backlog.records += b->records_held;
         b->list.records = NULL;
     } else {
         free(kept);
@@ -109,6 +110,7 @@ static bool store_log(struct task *task, const struct step_table *t)
         struct batch b = {.job = task->row.job, .token = spec->token, .reader = cluster_user(spec->classes)};
         const err_t err = step_table_read_log(t, task->stored_steps, BATCH_RECORDS, &b.list);
         count = b.list.count;
+        b.records_held = count;
         for (size_t i = 0; i < count; i++) {
             b.list.records[i].rank = task->row.rank;
             b.list.records[i].attempt = task->row.attempt;
