@@ -80,9 +80,7 @@ TESTS_long = $(if $(UNKNOWN_SUBJECTS),$(error no subject $(UNKNOWN_SUBJECTS); th
 # A folder stands for its files.
 files_at = $(if $(wildcard $(1)/.),$(shell git ls-files -co --exclude-standard -- '$(1)'),$(patsubst $(CURDIR)/%,%,$(1:./%=%)))
 TESTS_changed = $(call tests_of_paths,$(foreach path,$(CHANGED),$(call files_at,$(path))))
-# make test-machines writes its results into the page that is left out.
-SOURCE_HASH = $(firstword $(shell git ls-files -coz --exclude-standard ':!docs/reference/hardware-tests.md' | \
-  sort -z | xargs -0 sha256sum 2>&1 | sha256sum))
+SOURCE_HASH = $(shell tools/testing/source_hash.sh)
 RESUME = $(if $(filter 1,$(AGAIN)),,--resume)
 space := $() $()
 RUN_NAME_long = $(subst $(space),-,$(strip long $(sort $(SUBJECT))))
@@ -101,9 +99,11 @@ endif
 
 # make test-release [SUBJECT='NAME...'] [COUNT=N] [AGAIN=1] [LIST=1]. Under `make -n` every subject would seem to pass.
 ONLY_LISTS = $(filter 1,$(LIST))$(findstring n,$(firstword -$(MAKEFLAGS)))
+MUTANT_GOALS := mutants $(addprefix mutants-,link fs undo jobs steps)
 .PHONY: test-release
 test-release: $(if $(ONLY_LISTS),,setup-test)
 	@TEST_SOURCE=$(SOURCE_HASH) exec $(PYTHON) tools/testing/release_run.py --make $(MAKE) --only '$(SUBJECT)' \
+	  --hash-command tools/testing/source_hash.sh --goals '$(MUTANT_GOALS)' \
 	  --commit "$$(git describe --always --dirty)" $(if $(COUNT),--count='$(COUNT)') $(if $(RESUME),,--again) \
 	  $(if $(ONLY_LISTS),--list) $(SUBJECTS)
 

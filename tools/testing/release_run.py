@@ -6,6 +6,8 @@ Each subject has a record in build/test/release, so that a later run continues t
    not keep a series of short runs from reaching the other subjects.
 2. A pass counts for one $TEST_SOURCE. Older passes are repeated last, and only when the other chosen subjects have passed.
 3. A subject continues its own tests, so its time is the sum of its attempts since it last passed.
+4. A subject has not passed if it has skipped a test for a reason that tests/allowed_skips.txt lacks.
+5. It has not passed either if the source has changed since the run began. The run then ends.
 """
 import argparse
 import dataclasses
@@ -15,14 +17,16 @@ import signal
 import subprocess
 import sys
 import time
+from pathlib import Path
 
 import report
 from outcomes import REDUCTIONS, RESULTS, SOURCE
 
 RECORDS = RESULTS / "release"
+ALLOWED_SKIPS = Path(__file__).resolve().parents[2] / "tests/allowed_skips.txt"
 OWN_TARGETS = ["upgrade", "machines"]  # `make test-NAME` runs these, and `make test-long` the others
-ORDER = INTERRUPTED, NOT_RUN, FAILED, SKIPPED, OUTDATED, PASSED = (
-    "interrupted", "not run", "FAILED", "skipped", "passed earlier", "passed")
+ORDER = INTERRUPTED, CHANGED, NOT_RUN, FAILED, SKIPPED, OUTDATED, PASSED = (
+    "interrupted", "source changed", "not run", "FAILED", "skipped", "passed earlier", "passed")
 
 
 @dataclasses.dataclass
@@ -67,8 +71,21 @@ def add_counts(record: Record, part: str) -> None:
     record.tests = report.counts(tests)
     if skipped := sum(test.skipped for test in tests):
         record.tests += f", {skipped} skipped"
-    if record.result == PASSED and not any(test.passed for test in tests):
+    unlisted = {test.why for test in tests if test.skipped} - set(ALLOWED_SKIPS.read_text().splitlines())
+    for reason in sorted(unlisted):
+        print(f"{ALLOWED_SKIPS.name} does not allow this reason for a skip: {reason}", flush=True)
+    if record.result == PASSED and (unlisted or not any(test.passed for test in tests)):
         record.result = SKIPPED
+
+
+def has_source_changed(options: argparse.Namespace) -> bool:
+    return bool(options.hash_command) and subprocess.check_output([options.hash_command], text=True).strip() != SOURCE
+
+
+def goal_of(subject: str, options: argparse.Namespace) -> list[str]:
+    if subject in options.goals:
+        return [subject]
+    return [f"test-{subject}"] if subject in OWN_TARGETS else ["test-long", f"SUBJECT={subject}"]
 
 
 def part_of(subject: str) -> str:
@@ -80,13 +97,15 @@ def refuse_false_passes() -> None:
     for letter in os.environ.get("MAKEFLAGS", "").partition(" ")[0].partition("-")[0]:
         if letter in "iqt":
             sys.exit(f"make -{letter} hides the results of tests; run test-release without it")
+    if os.environ.get("ONLY"):
+        sys.exit("ONLY leaves mutants out; run test-release without it")
     if REDUCTIONS:
         sys.exit(f"{REDUCTIONS[0]} can leave tests out or make them smaller; unset it, or use make test-long")
 
 
 def run_subject(subject: str, options: argparse.Namespace) -> None:
     part = part_of(subject)
-    goal = [f"test-{subject}"] if subject in OWN_TARGETS else ["test-long", f"SUBJECT={subject}"]
+    goal = goal_of(subject, options)
     before = load(subject)
     record = Record(INTERRUPTED, before.seconds if before.result in (INTERRUPTED, FAILED) else 0, commit=options.commit)
     save(subject, record)
@@ -96,6 +115,8 @@ def run_subject(subject: str, options: argparse.Namespace) -> None:
     try:
         record.result = PASSED if succeeds([options.make, "--no-print-directory", *goal]) else FAILED
         add_counts(record, part)
+        if has_source_changed(options):
+            record.result = CHANGED
     finally:
         record.seconds += time.monotonic() - started
         save(subject, record)
@@ -115,6 +136,8 @@ def run_subjects(chosen: list[str], options: argparse.Namespace) -> bool:
         if all_passed or load(subject).result != OUTDATED:
             run_subject(subject, options)
             all_passed &= load(subject).result == PASSED
+            if load(subject).result == CHANGED:
+                break
     return all_passed
 
 
@@ -148,13 +171,15 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("subjects", nargs="+", help="all subjects of `make test-long`")
     parser.add_argument("--make", default="make")
+    parser.add_argument("--goals", type=str.split, default=[], help="further subjects, which are goals of make")
+    parser.add_argument("--hash-command", help="prints what $TEST_SOURCE would be now")
     parser.add_argument("--commit", default="", help="how the table names the source")
     parser.add_argument("--only", default="", help="the subjects to run, separated by spaces")
     parser.add_argument("--count", type=count_of, help="run at most this many subjects")
     parser.add_argument("--again", action="store_true", help="forget the results of the chosen subjects")
     parser.add_argument("--list", action="store_true", help="only print the table")
     options = parser.parse_args()
-    subjects = options.subjects + OWN_TARGETS
+    subjects = options.subjects + OWN_TARGETS + options.goals
     assert len(set(subjects)) == len(subjects)
     chosen = list(dict.fromkeys(options.only.split())) or subjects
     if unknown := [subject for subject in chosen if subject not in subjects]:

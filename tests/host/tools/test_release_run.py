@@ -81,6 +81,27 @@ def test_a_subject_that_only_skips_has_not_passed(tier):
     assert tier.run("--only", "a") == (1, "a") and tier.table["a"][::3] == ["skipped", "0 passed, 0 failed, 1 skipped"]
 
 
+@pytest.mark.parametrize("reason, status, result", [("needs root", 1, "skipped"),
+                                                    ("only Linux's server can be made to do this", 0, "passed")])
+def test_a_skip_beside_passes_needs_a_listed_reason(tier, reason, status, result):
+    (tier.folder / "test_some.py").write_text(f"import pytest\ndef test_a(): pass\ndef test_b(): pytest.skip({reason!r})\n")
+    tier.script("make", f"exec {sys.executable} {testrun.__file__} run long-a pytest:$BUILD/test_some.py")
+    assert tier.run("--only", "a") == (status, "a") and tier.table["a"][::3] == [result, "1 passed, 0 failed, 1 skipped"]
+
+
+def test_an_edit_during_a_subject_voids_it_and_ends_the_run(tier):
+    tier.script("hash", "echo one")
+    tier.script("b", "echo 'echo two; exit' | sed -i '1r /dev/stdin' $BUILD/hash")
+    assert tier.run("--hash-command", tier.folder / "hash") == (1, "a b")
+    assert [tier.table[subject][0] for subject in ("a", "b", "upgrade")] == ["passed", "source changed", "not run"]
+
+
+def test_a_further_goal_is_a_subject(tier):
+    tier.script("mutants", "exit 1")
+    assert tier.run("--goals", "mutants", "--only", "mutants")[0] == 1
+    assert "== make mutants\n" in tier.text and tier.table["mutants"][0] == "FAILED"
+
+
 def test_an_interrupted_subject_continues_first(tier):
     os.mkfifo(tier.folder / "began")
     tier.script("b", "echo > $BUILD/began; exec sleep 600")
@@ -101,7 +122,7 @@ def test_attempts_add_up_and_a_cut_record_is_repeated(tier):
 
 @pytest.mark.parametrize(("name", "value", "cause"), [
     ("MAKEFLAGS", "is -j2", "make -i"), ("MAKEFLAGS", "t", "make -t"), ("PYTEST_ADDOPTS", "-k good", "PYTEST_ADDOPTS"),
-    ("AGE_JOBS", "30000", "AGE_JOBS")])
+    ("AGE_JOBS", "30000", "AGE_JOBS"), ("ONLY", "node-", "leaves mutants out")])
 def test_options_that_hide_failures_are_refused(tier, monkeypatch, name, value, cause):
     monkeypatch.setenv(name, value)
     assert tier.run() == (1, "") and cause in tier.text
