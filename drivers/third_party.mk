@@ -1,5 +1,5 @@
 # Which builds have Linux's drivers and their firmware. Images for real machines do.
-release-files pxe-serve: export LINUX ?= 1
+dist release-files pxe-serve: export LINUX ?= 1
 
 # Up to release 0.6, DPDK=1 added the drivers for NICs that Linux's now serve, even with LINUX=0.
 ifeq ($(DPDK),1)

@@ -65,7 +65,7 @@ $(BUILD)/kernel.elf: linker.ld tools/build/symtab.py tools/build/relocations.py 
 	@$(PYTHON) tools/build/relocations.py $(KERNEL_OUT)/first.elf $(KERNEL_OUT)/relocations.bin
 	@printf '.section .%s, "a", @progbits\n.incbin "$(KERNEL_OUT)/%s.bin"\n' symbols symbols relocations relocations \
 	  >$(KERNEL_OUT)/symbols.S
-	@$(CLANG) $(KERNEL_CFLAGS) -c $(KERNEL_OUT)/symbols.S -o $(KERNEL_OUT)/symbols.o
+	@$(CLANG) -fdebug-compilation-dir=. $(KERNEL_CFLAGS) -c $(KERNEL_OUT)/symbols.S -o $(KERNEL_OUT)/symbols.o
 	@$(KERNEL_LINK) -o $@ $(KERNEL_OBJS) $(KERNEL_OUT)/symbols.o
 	@$(PYTHON) tools/build/symtab.py check $(KERNEL_OUT)/first.elf $@
 

@@ -136,6 +136,7 @@ TESTS_BY_PATH += \
 
 # Tools of the host, and programs that serve tests and benchmarks.
 TESTS_BY_PATH += \
+  tools/shoalsources/%=host,tools,boot \
   tools/build/release.py=host,boot,pxe \
   tools/build/%=test,tools \
   tools/cluster,tools/shoalcluster/%,tools/mkdisk.sh=test,boot \

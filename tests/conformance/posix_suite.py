@@ -15,13 +15,13 @@ COMPILE = ["gcc", "-std=gnu99", "-w", "-s", "-D_GNU_SOURCE", "-Iinclude"]
 
 
 def functions() -> list[str]:
-    subprocess.run(["tools/build/fetch.sh", "posixtestsuite"], cwd=paths.TOP, check=True)
+    subprocess.run(["tools/build/fetch.sh", "--for-tests", "posixtestsuite"], cwd=paths.TOP, check=True)
     return sorted({source.parent.name for source in SOURCE.glob("conformance/interfaces/*/[0-9]*-*.c")})
 
 
 def build(root: Path) -> None:
     """Adds FOLDER/FUNCTION/NUMBER to a root folder, for each test that compiles."""
-    subprocess.run(["tools/build/fetch.sh", "posixtestsuite"], cwd=paths.TOP, check=True)
+    subprocess.run(["tools/build/fetch.sh", "--for-tests", "posixtestsuite"], cwd=paths.TOP, check=True)
 
     def compile_one(source: Path) -> None:
         program = root / FOLDER / source.parent.name / source.stem

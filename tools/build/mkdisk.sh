@@ -16,7 +16,7 @@ mebibytes=$((bytes / 1048576 + 40)) # FAT32 needs at least 33 MiB
 trap 'rm -f "$image.new"' EXIT
 rm -f "$image.new"
 truncate -s "${mebibytes}M" "$image.new"
-mformat -i "$image.new" -F -v SHOAL ::
+mformat -i "$image.new" -N "$(sha256sum <"$bundle" | cut -c1-8)" -F -v SHOAL ::
 mmd -i "$image.new" ::/EFI ::/EFI/BOOT
 mcopy -i "$image.new" "$loader" ::/EFI/BOOT/BOOTX64.EFI
 mcopy -i "$image.new" "$bundle" ::/shoal.img

@@ -53,7 +53,7 @@ compile_libm() {
 configure
 take_headers
 take_sources
-cc+=" -isystem include -idirafter $source/../include $(sed -n 's/^NEWLIB_CFLAGS =//p' Makefile) -O2 -g1 -ffunction-sections
+cc+=" -isystem include -idirafter $source/../include $(sed -n 's/^NEWLIB_CFLAGS =//p' Makefile) -O2 -g1 -fdebug-compilation-dir=. -ffunction-sections
     -fdata-sections -mno-red-zone -fno-pic -fno-stack-protector -fno-omit-frame-pointer -fno-asynchronous-unwind-tables
     -D__shoal__=1 -D_COMPILING_NEWLIB -DREENTRANT_SYSCALLS_PROVIDED -DGETREENT_PROVIDED -DHAVE_FCNTL -DHAVE_RENAME
     -DHAVE_NANOSLEEP -DHAVE_BLKSIZE"

@@ -1,20 +1,30 @@
 """Packs or installs what users need to run Shoal without a checkout. The paths in a release are those of a built clone."""
 import argparse
+import dataclasses
+import json
+import os
 import re
 import shutil
+import subprocess
 import sys
 import tarfile
 import tempfile
+import time
 from pathlib import Path
 
 TOP = Path(__file__).resolve().parents[2]
+sys.path.insert(0, str(TOP / "tools"))
+
+from shoalsources import THIRD_PARTY, FetchError, files, record, spdx  # noqa: E402
+
 CONTENTS = ["README.md", "CHANGELOG.md", "CONTRIBUTING.md", "LICENSE", "docs", "user/servers/access/web/openapi.yaml",
             "tools/cluster", "tools/shoalcluster", "tools/pxe", "tools/shoalpxe", "tools/mkdisk.sh", "tools/build/mkdisk.sh",
             "tools/shoalimages", "tools/build/setup.sh", "tools/build/packages",
             "tools/build/mkimage.py", "build/BOOTX64.EFI", "build/kernel.elf", "build/shoal.img", "build/shoal.conf",
-            "build/disk.img", "build/bios-notice.0", "build/check-config", "build/sdk"]
+            "build/bios-notice.0", "build/check-config", "build/sdk"]
 COMMANDS = {"shoal-cluster": "tools/cluster", "shoal-pxe": "tools/pxe", "shoal-cc": "build/sdk/bin/shoal-cc"}
-LINKED_HOST_PACKAGES = ["gnu-efi", "libjs-dygraphs", "tzdata"]
+LINKED_HOST_PACKAGES = {"gnu-efi": "BSD-2-Clause AND BSD-3-Clause", "libjs-dygraphs": "MIT", "tzdata": "NOASSERTION"}
+LIBGCC_LICENCE = "GPL-3.0-or-later WITH GCC-exception-3.1"
 INSTALLED_TREE = "lib/shoal"
 USER_PAGES = ["docs/guide", "docs/operations", "docs/reference", "docs/programming"]
 RUN_OPTIONS = {"N": "-n", "BOOT": "--boot", "MEM": "--mem", "SMP": "--smp", "KEEP": "--keep --dir", "DISK_SIZE": "--disk-size"}
@@ -25,9 +35,40 @@ def version() -> str:
     return str(re.findall(r"^## (\d[\w.]*)", (TOP / "CHANGELOG.md").read_text(), re.M)[0])
 
 
+def output_of(*command: str | Path) -> str:
+    return subprocess.check_output(command, text=True).strip()
+
+
+def epoch_s() -> int:
+    """The one time that a release contains: that of its commit."""
+    if bundle := record.bundle():
+        return int(bundle["epoch_s"])
+    if given := os.environ.get("SOURCE_DATE_EPOCH"):
+        return int(given)
+    return int(output_of("git", "log", "-1", "--format=%ct") if (TOP / ".git").exists() else time.time())
+
+
+def sources() -> list[record.Record]:
+    return record.all_of_release(with_linux=b"bin/linux_driver" in (TOP / "build/root.list").read_bytes())
+
+
+def host_packages() -> dict[str, tuple[str, str]]:
+    """The version and the licence of each package of the host from which the build copies."""
+    libgcc = os.path.realpath(output_of("gcc", "-print-libgcc-file-name"))
+    licences = {**LINKED_HOST_PACKAGES, output_of("dpkg-query", "--search", libgcc).partition(":")[0]: LIBGCC_LICENCE}
+    return {name: (output_of("dpkg-query", "--show", "--showformat=${Version}", name), licence)
+            for name, licence in licences.items()}
+
+
+def host_versions() -> dict[str, str]:
+    """All on which the bytes of a release depend, besides its bundle."""
+    compilers = {name: output_of(name, "--version").partition("\n")[0] for name in ("clang", "ld.lld", "gcc")}
+    return compilers | {name: installed for name, (installed, _) in host_packages().items()}
+
+
 def copy_notices(folder: Path) -> None:
     """Debian's copyright file of each third-party package. Its name gives the exact source version."""
-    notices = {path.read_text().strip(): path.parent / "src/debian/copyright" for path in TOP.glob("build/third_party/*/version")}
+    notices = {source.title(): THIRD_PARTY / source.name / "src/debian/copyright" for source in sources()}
     notices.update({name: Path("/usr/share/doc", name, "copyright") for name in LINKED_HOST_PACKAGES})
     shutil.copytree("/usr/share/common-licenses", folder / "common-licenses")  # the full texts to which the notices refer
     for name, notice in notices.items():
@@ -35,16 +76,19 @@ def copy_notices(folder: Path) -> None:
             shutil.copy(notice, folder / f"{name}.txt")
 
 
-def source_line(folder: Path) -> str:
-    fixes = folder / "fixes"
-    lacking = fixes.read_text().strip() if fixes.exists() else "unknown, because an earlier release's build fetched it"
-    return (folder / "version").read_text().strip() + (f"\n    MISSING FIXES: {lacking}\n" if lacking else "\n")
+def list_sources(all_sources: list[record.Record]) -> str:
+    lacking = [source for source in all_sources if source.lacking]
+    lines = [f"Debian source packages of this release. {len(lacking)} of {len(all_sources)} may lack Debian's fixes.", ""]
+    for source in all_sources:
+        lines += [source.title(), *(f"    MISSING FIXES: {lack}" for lack in source.lacking)]
+    return "\n".join(lines) + "\n"
 
 
-def list_sources(third_party: Path) -> str:
-    lines = [source_line(path.parent) for path in sorted(third_party.glob("*/version"))]
-    lacking = sum("MISSING FIXES" in line for line in lines)
-    return f"Debian source packages of this release. {lacking} of {len(lines)} may lack Debian's fixes.\n\n" + "".join(lines)
+def write_disk(tree: Path) -> None:
+    """The build's own disk has the times at which its files were written."""
+    parts = [tree / "build" / name for name in ("disk.img", "BOOTX64.EFI", "shoal.img", "shoal.conf")]
+    subprocess.run([TOP / "tools/build/mkdisk.sh", *parts], env={**os.environ, "SOURCE_DATE_EPOCH": str(epoch_s()), "TZ": "UTC"},
+                   check=True)
 
 
 def run_command(match: re.Match[str]) -> str:
@@ -77,25 +121,72 @@ def assemble(tree: Path) -> None:
     for page in (page for folder in USER_PAGES for page in (tree / folder).glob("*.md") if page.name != "install.md"):
         page.write_text(for_a_release(page.read_text()))
     copy_notices(tree / "licenses")
-    (tree / "SOURCES").write_text(list_sources(TOP / "build/third_party"))
+    write_disk(tree)
+    (tree / "SOURCES").write_text(list_sources(sources()))
+    (tree / "SOURCES.spdx.json").write_text(spdx.document(version(), epoch_s(), sources(), host_packages()))
     link_commands(tree / "bin", "..")
     (tree / "VERSION").write_text(version() + "\n")
 
 
-def owned_by_root(member: tarfile.TarInfo) -> tarfile.TarInfo:
-    member.uid = member.gid = 0
-    member.uname = member.gname = "root"
-    return member
+def pack(tree: Path, archive_path: Path) -> None:
+    """The archive depends on nothing but the files' names, contents and executable bits. It appears only when it is complete."""
+    time_s = epoch_s()
+
+    def normal(member: tarfile.TarInfo) -> tarfile.TarInfo:
+        member.uid = member.gid = 0
+        member.uname = member.gname = "root"
+        member.mtime = time_s
+        member.mode = 0o755 if member.mode & 0o100 else 0o644
+        return member
+
+    draft = tree.with_name("draft.tar")
+    with tarfile.open(draft, "w") as archive:
+        archive.add(tree, tree.name, filter=normal)
+    if archive_path.suffix == ".gz":
+        subprocess.run(["gzip", "-4", "--no-name", draft], check=True)
+        draft = draft.with_suffix(".tar.gz")
+    print(draft.replace(archive_path))
+
+
+def warn_of_other_host() -> None:
+    if bundle := record.bundle():
+        for name, installed in host_versions().items():
+            if (released := bundle["host"].get(name, "none")) != installed:
+                print(f"dist: WARNING: the bytes can differ from the release's. Its {name} was {released}, and this host has "
+                      f"{installed}", file=sys.stderr)
 
 
 def dist(folder: Path) -> None:
     name = f"shoal-{version()}"
+    warn_of_other_host()
     with tempfile.TemporaryDirectory(dir=folder) as work:
-        draft = Path(work, f"{name}.tar.gz")
         assemble(Path(work, name))
-        with tarfile.open(draft, "w:gz", compresslevel=4) as archive:
-            archive.add(Path(work, name), name, filter=owned_by_root)
-        print(draft.replace(folder / draft.name))
+        shutil.copy(Path(work, name, "SOURCES.spdx.json"), folder / f"{name}.spdx.json")
+        pack(Path(work, name), folder / f"{name}.tar.gz")
+
+
+def own_files() -> list[str]:
+    """As the build has read them, with any edits that are not committed."""
+    if bundle := record.bundle():
+        return list(bundle["files"])
+    names = output_of("git", "ls-files", "-z", "--cached", "--others", "--exclude-standard").split("\0")
+    return sorted({name for name in names if name and os.path.lexists(name)})
+
+
+def bundle_sources(folder: Path) -> None:
+    """Shoal's own source, and the archives from which each third-party package was unpacked."""
+    with tempfile.TemporaryDirectory(dir=folder) as work:
+        tree, names = Path(work, f"shoal-{version()}-sources"), own_files()
+        for name in names:
+            (tree / name).parent.mkdir(parents=True, exist_ok=True)
+            shutil.copy(name, tree / name, follow_symlinks=False)
+        (tree / files.BUNDLED).mkdir()
+        for file in (file for source in sources() for file in source.files):
+            files.obtain(file, tree / files.BUNDLED)
+        index = {"epoch_s": epoch_s(), "host": host_versions(), "files": names,
+                 "sources": [dataclasses.asdict(source.without_mirror()) for source in sources()]}
+        (tree / record.BUNDLED).write_text(json.dumps(index, indent=1) + "\n")
+        pack(tree, folder / f"{tree.name}.tar")
 
 
 def uninstall(prefix: Path) -> None:
@@ -121,14 +212,16 @@ def install(prefix: Path) -> None:
 
 
 def main() -> None:
-    actions = {"dist": dist, "install": install, "uninstall": uninstall}
+    actions = {"dist": dist, "sources": bundle_sources, "install": install, "uninstall": uninstall}
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("action", choices=actions)
     parser.add_argument("folder", type=Path, help="where the tarball goes, or the prefix")
     options = parser.parse_args()
+    folder = options.folder.expanduser().absolute()
+    os.chdir(TOP)
     try:
-        actions[options.action](options.folder.expanduser())
-    except OSError as error:
+        actions[options.action](folder)
+    except (OSError, FetchError, subprocess.CalledProcessError) as error:
         sys.exit(f"{options.action}: {error}")
 
 

@@ -1,5 +1,5 @@
 # Sources of others: $(THIRD)/NAME/src, unpacked from the distribution's source packages. Depend on $(THIRD)/NAME/src.stamp.
-$(THIRD)/%/src.stamp:
+$(THIRD)/%/src.stamp: tools/build/sources.toml
 	@tools/build/fetch.sh $* && touch $@
 .PRECIOUS: $(THIRD)/%/src.stamp
 

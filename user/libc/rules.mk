@@ -48,10 +48,7 @@ $(NEWLIB_REPAIRED): $(LIBC)/newlib.stamp $(NEWLIB_STAMP) $(FLAGS)
 $(LIBC)/shared_heap.o: user/libc/allocators/shared_heap.c $(LIBC)/newlib.stamp $(NEWLIB_STAMP) $(FLAGS) | $(IDL_STAMP)
 	@$(NEWLIB_COMPILE) -fno-builtin -D_LIBC -isystem $(LIBC)/newlib $(USER_INCLUDE_OS) -c $< -o $@
 
-# The port uses mimalloc's internal names. Debian 13 has only an alpha release, so both take Debian 12's.
 MIMALLOC := $(THIRD)/mimalloc/src
-$(MIMALLOC).stamp:
-	@tools/build/fetch.sh mimalloc bookworm && touch $@
 
 # mimalloc includes this header only for NUMA on Linux.
 MIMALLOC_EMPTY_HEADER := $(LIBC)/mimalloc/sys/syscall.h

@@ -25,7 +25,7 @@ def fetch(*arguments):
 
 def debian_source(package):
     """The folder of an unpacked source package."""
-    fetch(package)
+    fetch("--for-tests", package)
     return pathlib.Path(paths.TOP, "build/third_party", package, "src")
 
 

@@ -1,7 +1,4 @@
-# liberofs has no stable interface, so it comes from Debian 13, also on Debian 12.
 EROFS := $(ARCHIVES)/erofs-utils
-$(THIRD)/erofs-utils/src.stamp:
-	@tools/build/fetch.sh erofs-utils trixie && touch $@
 $(eval $(call THIRD_PARTY_ARCHIVES,erofs-utils,user/ports/erofs-utils/archive.sh,erofs-utils,$(call patches_of,erofs-utils),liberofs.a,-Os))
 lint-needs: $(EROFS).stamp
 

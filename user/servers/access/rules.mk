@@ -8,9 +8,6 @@ ACCESS_NEEDS := $(OPENSSL).stamp $(ACCESS_PACKAGES:%=$(THIRD)/%/src.stamp) $(ACC
 ACCESS_INCLUDE := -I$(ACCESS)/port -DWITH_SERVER=1 -isystem $(ACCESS_OUT) -isystem $(OPENSSL)/include \
   $(patsubst %,-isystem $(THIRD)/%,libssh/src/include openssl/src/include)
 
-# fetch.sh replaces a version that has lost its security support.
-$(THIRD)/libssh/src.stamp $(THIRD)/openssl/src.stamp: tools/build/fetch.sh
-
 $(eval $(call THIRD_PARTY_BUILD,$(OPENSSL),$(ACCESS)/port/openssl/configure.sh,openssl,$(ACCESS)/port/openssl/select_algorithms.pl,$(CLANG)))
 $(eval $(call THIRD_PARTY_ARCHIVES,openssl,$(ACCESS)/port/openssl/archive.sh,openssl,\
   $(OPENSSL).stamp $(ACCESS)/port/openssl/sources.txt,openssl.a,))
