@@ -56,6 +56,15 @@ def test_a_header_that_hides_another_is_used(tree, header, text, status):
     assert build(tree, forced=False) == (status, True)
 
 
+def test_an_entry_without_dependencies_is_replaced(tree):
+    write(tree / "compiler", '#!/bin/sh\nclang "$@"\n[ ! -e cut ] || : >main.d\n')
+    (tree / "cut").touch()
+    assert build(tree)[0] == 11
+    (tree / "cut").unlink()
+    write(tree / "user/a/second/own.h", "#define OWN 2\n")
+    assert build(tree)[0] == 12
+
+
 def test_namesakes_in_other_components_keep_the_cache(tree):
     for header in "user/b/tree.h", "user/c/tree.h", "user/b/public.h", "lib/second/include/lib/tree.h":
         write(tree / header, "")
