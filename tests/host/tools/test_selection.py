@@ -38,7 +38,8 @@ def test_each_file_of_the_tools_runs_whole_in_the_gate_or_in_their_subject():
 def test_the_release_table_has_every_subject():
     subjects = selected("--eval=names: ; @echo $(SUBJECTS)", "names")
     rows = make("test-release").stdout.splitlines()
-    assert [row.split()[0] for row in rows] == ["subject", *subjects, "upgrade", "machines", "total"]
+    mutants = ["mutants", *(f"mutants-{name}" for name in ("link", "fs", "undo", "jobs", "steps"))]
+    assert [row.split()[0] for row in rows] == ["subject", *subjects, "upgrade", "machines", *mutants, "total"]
 
 
 @pytest.mark.gate
