@@ -121,6 +121,7 @@ def world(tmp_path):
     world.server.server_close()
 
 
+@pytest.mark.gate
 def test_the_newest_revision_of_the_series_is_taken(world):
     for suite, version in [(SECURITY, "1.2.3-1+deb1"), (SUITE, "1.2.3-1~rc"), (SUITE, "1.20-1"), (SECURITY, "1.3-1"),
                            (BACKPORTS, "1.2.9-1")]:
@@ -244,6 +245,7 @@ def test_the_spdx_list_has_versions_hashes_and_licences(world, monkeypatch):
     assert all({row["spdxElementId"], row["relatedSpdxElement"]} <= known for row in document["relationships"])
 
 
+@pytest.mark.gate
 @pytest.mark.parametrize("host", ["bookworm", "trixie"])
 def test_the_patches_fit_the_listed_series(host, monkeypatch):
     monkeypatch.chdir(TOP)
