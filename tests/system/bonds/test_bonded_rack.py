@@ -1,14 +1,13 @@
 """Three machines boot over PXE into LACP bonds, and compute while their cables are pulled."""
-import os
 import re
 import subprocess
 
-import pytest
 from access_clients import TOP
 from bond_rack import LACP, LINKS, VIRTIO, Host, bond_rack
 from mpi_images import image_of
+from namespaces import needs_taps
 
-pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="network namespaces and tap devices need root")
+pytestmark = needs_taps
 
 MACHINES = {1: (VIRTIO, VIRTIO), 2: (VIRTIO, "e1000,romfile="), 3: (VIRTIO, "vmxnet3,romfile=")}
 PROGRAMS = {"solver": [TOP / "tests/system/members-mpi/solver.c"],

@@ -1,12 +1,12 @@
 """One node with a bond, at Open vSwitch."""
-import os
 import re
 
 import pytest
 from bond_rack import (LACP, LINKS, SWITCH_ID, VIRTIO, Host, bond_rack, check_flows_outlive_each_link, check_lacp, echo,
                        mac_of)
+from namespaces import needs_taps
 
-pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="network namespaces and tap devices need root")
+pytestmark = needs_taps
 
 
 @pytest.fixture

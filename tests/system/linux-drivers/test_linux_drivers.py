@@ -1,6 +1,5 @@
 """Linux's drivers. These tests need `make system-needs LINUX=1`, which `make test-long` runs."""
 import concurrent.futures
-import os
 import pathlib
 import re
 import shutil
@@ -10,6 +9,7 @@ import sys
 import pytest
 from bond_rack import bond_rack, check_lacp
 from discarding import check_that_disk_files_shrink
+from namespaces import needs_taps
 from shoalcluster import paths
 from shoalmachines import devices, emulator, matrix
 from shoalmachines.matrix import HANG_S, Machine, say, until
@@ -50,7 +50,7 @@ def test_traffic_and_writes_survive_link_loss_kills_and_a_power_cut(start, machi
     check_no_warning(cluster)
 
 
-@pytest.mark.skipif(os.geteuid() != 0, reason="network namespaces and tap devices need root")
+@needs_taps
 @pytest.mark.parametrize("nics", [("e1000", "vmxnet3"), ("vmxnet3", "e1000")], ids="-".join)
 def test_a_bond(logs, nics):
     with bond_rack(logs) as rack:

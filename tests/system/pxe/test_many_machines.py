@@ -1,12 +1,12 @@
 """dnsmasq's limits, with mocks in place of the firmware of more than a thousand machines."""
-import os
 import pathlib
 
 import pytest
+from namespaces import needs_namespaces
 from rack import Rack
 from shoalcluster import paths
 
-pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="network namespaces need root")
+pytestmark = needs_namespaces
 
 
 @pytest.fixture

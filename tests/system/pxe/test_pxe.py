@@ -8,10 +8,11 @@ import subprocess
 
 import mkimage
 import pytest
+from namespaces import needs_taps
 from rack import Rack
 from shoalcluster import paths
 
-pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="network namespaces and tap devices need root")
+pytestmark = needs_taps
 
 SERVERS = {1: ("e1000e", "nvme"), 2: ("vmxnet3", "ahci"), 3: ("e1000", "nvme4k")}
 FIRMWARE_NIC = "virtio-net-pci,disable-legacy=on,romfile="  # booted by OVMF's own network stack, not by iPXE

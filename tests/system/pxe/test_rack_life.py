@@ -1,16 +1,16 @@
 """A rack from its first boot to a shutdown, with the unpacked release and the steps of its manual."""
 import json
-import os
 import re
 import socket
 import time
 
 import pytest
+from namespaces import needs_taps
 from rack import Rack
 
 from access_clients import HANG_S, TOP, ok, run
 
-pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="network namespaces and tap devices need root")
+pytestmark = needs_taps
 NIC = "virtio-net-pci,disable-legacy=on,romfile="
 
 

@@ -8,6 +8,7 @@ import subprocess
 import threading
 from pathlib import Path
 
+import namespaces
 from nfs_server import EXPORT_NAMES, HOST, SWITCH_PORT, NfsServer
 from rack import Terminal
 from shoalbench import linux_image
@@ -154,10 +155,10 @@ class LinuxServerBehindNat(LinuxServer):
     ROUTER, SERVER = "198.51.100.2", "198.51.100.1"
 
     def plug_into(self, cluster):
-        router = Terminal(["unshare", "--net", "cat"], os.devnull)
+        router = Terminal([*namespaces.in_new("--net"), "cat"], os.devnull)
         self.terminals.append(router)
         router.type("inside", "inside")
-        inside = ["nsenter", "--target", str(router.process.pid), "--net"]
+        inside = namespaces.inside(router.process.pid, "--net")
         self.plug_namespace_into(cluster, inside)
         rules = (f"table ip nat {{ chain in {{ type nat hook prerouting priority dstnat; iif eth0 dnat to {self.SERVER}; }};"
                  "chain out { type nat hook postrouting priority srcnat; oif wan masquerade; }; }")

@@ -1,7 +1,5 @@
 """aiosmtpd as the site's relay. By default it listens on loopback, which the nodes reach as HOST."""
 import asyncio
-import contextlib
-import ctypes
 import email
 import email.policy
 import socket
@@ -11,23 +9,9 @@ import subprocess
 from aiosmtpd.controller import Controller
 from aiosmtpd.smtp import AuthResult
 from shoalcluster.hostlink import HOST_ADDRESS as HOST
-from site_network import CLONE_NEWNET
 
 USER, PASSWORD = "cluster", "s3cret word"
 REFUSALS = {"unknown": "550 5.1.1 No such user", "full": "452 4.2.2 Mailbox full", "denied": "554 5.7.1 Relay access denied"}
-
-
-@contextlib.contextmanager
-def own_network():
-    """The threads and processes that start meanwhile have only a loopback of their own."""
-    libc = ctypes.CDLL(None)
-    with open("/proc/thread-self/ns/net") as original:
-        assert libc.unshare(CLONE_NEWNET) == 0
-        try:
-            subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
-            yield
-        finally:
-            assert libc.setns(original.fileno(), CLONE_NEWNET) == 0
 
 
 def make_certificates(folder):

@@ -6,6 +6,7 @@ import signal
 import subprocess
 
 import clusters
+import namespaces
 import pytest
 from job_cluster import Shell
 from limits import HANG_S
@@ -15,7 +16,8 @@ from rack import Terminal
 from shoalcluster import paths
 from site_network import until
 
-needs_root = pytest.mark.skipif(os.geteuid() != 0, reason="network namespaces need root")
+needs_ganesha = pytest.mark.skipif(not namespaces.is_root(), reason="nfs-ganesha opens files by handle, which only root may do")
+needs_linux_server = pytest.mark.skipif(not os.access("/dev/fuse", os.W_OK), reason="this host allows no use of /dev/fuse")
 
 CONFIGURATION = """
 NFS_CORE_PARAM { Protocols = 3; Enable_RQUOTA = false; mount_path_pseudo = true; }
@@ -36,11 +38,11 @@ class GaneshaServer(NfsServer):
     def __init__(self, logs, network=None):
         super().__init__(logs)
         self.ganesha, self.variables = None, []
-        enter = ["nsenter", "--target", str(network), "--net", "unshare"] if network else ["unshare", "--net"]
+        enter = [*namespaces.inside(network, "--net"), "unshare"] if network else namespaces.in_new("--net")
         holder = Terminal([*enter, "--mount", "cat"], os.devnull)
         self.terminals.append(holder)
         holder.type("inside", "inside")
-        self.inside = ["nsenter", "--target", str(holder.process.pid), "--net", "--mount"]
+        self.inside = namespaces.inside(holder.process.pid, "--net", "--mount")
         self.shell("ip link set lo up; mount -t tmpfs none /run; mount -t tmpfs none /var/lib/nfs;"
                    "mkdir /run/rpcbind /run/ganesha /var/lib/nfs/sm /var/lib/nfs/sm.bak /var/lib/nfs/ganesha")
         exports = ""
@@ -119,8 +121,15 @@ class NfsServerThatLosesPower(GaneshaServer):
 
 
 SERVERS = {"ganesha": GaneshaServer, "linux": LinuxServer, "nat": LinuxServerBehindNat}
-# For a fixture that passes `request.param` on as `kind`.
-with_each_server = pytest.fixture(scope="module", params=["ganesha", "linux"])
+NEEDS = {"ganesha": [needs_ganesha], "linux": [needs_linux_server], "nat": [needs_linux_server, namespaces.needs_taps]}
+
+
+def with_servers(*kinds):
+    """For a fixture that passes `request.param` on as `kind`."""
+    return pytest.fixture(scope="module", params=[pytest.param(kind, marks=NEEDS[kind]) for kind in kinds])
+
+
+with_each_server = with_servers("ganesha", "linux")
 
 
 @contextlib.contextmanager

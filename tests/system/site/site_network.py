@@ -1,6 +1,5 @@
 """A rack whose boot host has an uplink to another network. Each host is a network namespace."""
 import contextlib
-import ctypes
 import json
 import os
 import platform
@@ -12,12 +11,12 @@ import time
 from pathlib import Path
 
 from limits import HANG_S
+from namespaces import socket_in
 from rack import Rack
 from shoalcluster import paths
 
 INSIDE, UPLINK, OUTSIDE = "192.0.2.65", "198.51.100.2", "198.51.100.1"  # the boot host's two, and the site's server
 SHOAL = "SSH-2.0-OpenSSH_compatible Shoal"
-CLONE_NEWNET = 0x40000000
 WITH_RESOLVER = ["unshare", "--mount", "sh", "-c", 'mount --bind "$0" /etc/resolv.conf && exec "$@"']
 DNSMASQ = ["dnsmasq", "--no-daemon", "--conf-file=/dev/null", "--no-hosts", "--no-resolv", "--bind-interfaces"]
 
@@ -47,20 +46,8 @@ class Host:
     def run(self, name, command):
         return self.rack.run(name, command, self.namespace)
 
-    @contextlib.contextmanager
-    def entered(self):
-        """The sockets and threads that are made meanwhile stay on this host."""
-        libc = ctypes.CDLL(None)
-        with open("/proc/thread-self/ns/net") as original, open(f"/proc/{self.namespace}/ns/net") as namespace:
-            assert libc.setns(namespace.fileno(), CLONE_NEWNET) == 0
-            try:
-                yield
-            finally:
-                assert libc.setns(original.fileno(), CLONE_NEWNET) == 0
-
     def socket(self, kind=socket.SOCK_STREAM):
-        with self.entered():
-            return socket.socket(socket.AF_INET, kind)
+        return socket_in(self.namespace, kind)
 
     def listen(self, port, greeting):
         """Sends the greeting with the client's address and port, and then echoes."""

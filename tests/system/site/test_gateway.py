@@ -9,11 +9,12 @@ from pathlib import Path
 
 import pytest
 from limits import HANG_S
+from namespaces import needs_namespaces
 from shoalcluster import paths
 from site_network import DNSMASQ, INSIDE, OUTSIDE, SHOAL, UPLINK, Site, chronyd, until
 from ssh_options import QUICK_EXCHANGE
 
-pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="network namespaces need root")
+pytestmark = needs_namespaces
 
 GATEWAY = ("--uplink", "wan")
 SHARED = "192.0.2.100"  # the cluster address

@@ -1,5 +1,4 @@
 """Mail about jobs, from three nodes to aiosmtpd. They share a network namespace that has nothing else."""
-import os
 import re
 import shlex
 import ssl
@@ -8,9 +7,10 @@ from pathlib import Path
 import pytest
 from access_clients import Visitor, ok
 from job_cluster import NODES, Shell, booted
-from mail_relay import HOST, PASSWORD, USER, Relay, make_certificates, own_network
+from mail_relay import HOST, PASSWORD, USER, Relay, make_certificates
+from namespaces import needs_namespaces, own_network
 
-pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="network namespaces need root")
+pytestmark = needs_namespaces
 
 TIME = r"\d\d:\d\d:\d\d"
 
@@ -23,8 +23,8 @@ def certificates(tmp_path_factory):
 
 
 @pytest.fixture(scope="module")
-def sh(certificates):
-    with own_network(), booted("test_mail", outbound=True) as shell:
+def sh(request, certificates):
+    with own_network(request), booted("test_mail", outbound=True) as shell:
         for name in ("ca", "stranger"):
             for line in (certificates / f"{name}.pem").read_text().splitlines():
                 shell(f"echo {line} >> /tmp/{name}.pem")

@@ -7,9 +7,7 @@ import movable
 import pytest
 from access_clients import Visitor, ok, run
 from images import SHELL, add_image, debian_image
-from nfs_site import HOST, SWITCH_PORT, cluster_with_server, needs_root, with_each_server
-
-pytestmark = needs_root
+from nfs_site import HOST, SWITCH_PORT, cluster_with_server, with_each_server
 
 
 @with_each_server

@@ -9,9 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 from access_clients import TOP, Visitor, ok
 from limits import HANG_S
-from nfs_site import HOST, cluster_with_server, needs_root, with_each_server
-
-pytestmark = needs_root
+from nfs_site import HOST, cluster_with_server, with_each_server
 
 
 @with_each_server

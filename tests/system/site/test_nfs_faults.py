@@ -3,9 +3,9 @@ import os
 
 import movable
 from access_clients import Visitor, ok
-from nfs_site import HOST, cluster_with_server, needs_root
+from nfs_site import HOST, cluster_with_server, needs_linux_server
 
-pytestmark = needs_root
+pytestmark = needs_linux_server
 UID, GID, WRITERS = 1001, 2000, 6
 # A writer notes each row that SQLite has acknowledged. Once /data/hold exists, those on node 3 stop within a transaction.
 WRITER = f"""#!/bin/sh -e

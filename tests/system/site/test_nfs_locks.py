@@ -2,13 +2,12 @@
 import pytest
 from linux_nfs_server import LOCK_PORT
 from nfs_server import Lock
-from nfs_site import HOST, cluster_with_server, needs_root
+from nfs_site import HOST, cluster_with_server, with_servers
 
-pytestmark = needs_root
 WHOLE = (0, None)
 
 
-@pytest.fixture(scope="module", params=["ganesha", "nat"])
+@with_servers("ganesha", "nat")
 def site(request):
     with cluster_with_server("test_nfs_locks", 3, request.param, mem=256) as (shell, server):
         shell.all_ready()

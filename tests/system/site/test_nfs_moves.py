@@ -15,13 +15,13 @@ from further_disks import attach
 from images import SHELL, add_image, debian_image
 from job_cluster import Shell
 from limits import HANG_S
-from nfs_site import HOST, SWITCH_PORT, GaneshaServer, cluster_with_server, needs_root, with_each_server
+from nfs_site import HOST, SWITCH_PORT, GaneshaServer, cluster_with_server, needs_ganesha, with_each_server
 from shoalcluster.client import Cluster
 
-pytestmark = needs_root
 UID, GID = 1001, 2000
 NUMBERS = itertools.count()
-with_one_server = pytest.mark.parametrize("site", ["ganesha"], indirect=True)  # where the server makes no difference
+# For tests in which the server makes no difference.
+with_one_server = pytest.mark.parametrize("site", [pytest.param("ganesha", marks=needs_ganesha)], indirect=True)
 
 
 @with_each_server
@@ -451,6 +451,7 @@ def test_only_a_job_with_checkpoints_on_nfs_is_warned(work):
 
 # ---- upgrades ----
 
+@needs_ganesha
 def test_files_on_nfs_wait_for_level_9(tmp_path):
     """A node of release 0.7 cannot read their records, nor notice a change through a restored handle."""
     with tempfile.TemporaryDirectory(prefix="shoal-t") as folder, contextlib.closing(GaneshaServer(tmp_path)) as server:

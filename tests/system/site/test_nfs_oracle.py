@@ -9,10 +9,10 @@ import pytest
 from access_clients import TOP, Visitor, ok
 from linux_nfs_client import linux_client
 from linux_nfs_server import PACKAGES
-from nfs_site import HOST, cluster_with_server, needs_root
+from nfs_site import HOST, cluster_with_server, needs_linux_server
 from shoalbench import linux_image
 
-pytestmark = needs_root
+pytestmark = needs_linux_server
 
 MANUAL = TOP / "docs/operations/mounts.md"
 SEED, CALLS = os.environ.get("ORACLE_SEED", "1"), os.environ.get("ORACLE_CASES", "600")

@@ -7,9 +7,7 @@ from access_clients import Api, Visitor, ok, run
 from clusters import booted
 from job_cluster import Shell
 from movable import move_on
-from nfs_site import HOST, cluster_with_server, needs_root, with_each_server
-
-pytestmark = needs_root
+from nfs_site import HOST, cluster_with_server, with_each_server
 
 
 @with_each_server

@@ -11,11 +11,12 @@ from access_clients import ok, run
 from apt_mirror import image_with_apt, make_mirror
 from limits import HANG_S
 from mail_relay import Relay, make_certificates
-from nfs_site import NfsServerThatLosesPower, needs_root
+from namespaces import visiting
+from nfs_site import NfsServerThatLosesPower, needs_ganesha
 from site_network import OUTSIDE, SHOAL, UPLINK, Site, until
 from ssh_options import QUICK_EXCHANGE
 
-pytestmark = needs_root
+pytestmark = needs_ganesha
 
 ADDRESS = "192.0.2.100"
 PEOPLE = {"alice": (1400000001, 1400002000), "bob": (1002, 1400002000)}
@@ -56,7 +57,7 @@ def nfs(site):
 @pytest.fixture
 def relay(site):
     make_certificates(site.folder)
-    with site.outside.entered():
+    with visiting(site.outside.namespace):
         made = Relay(site.folder, OUTSIDE)
         made.start("starttls")
     yield made

@@ -6,6 +6,7 @@ import shutil
 import subprocess
 import threading
 
+import namespaces
 from shoalcluster import paths, qemu
 from shoalcluster.node import die_with_parent
 from limits import HANG_S
@@ -65,13 +66,13 @@ class Rack:
 
     def new_namespace(self):
         """It lasts as long as the process that holds it."""
-        holder = Terminal(["unshare", "--net", "cat"], os.devnull)
+        holder = Terminal([*namespaces.in_new("--net"), "cat"], os.devnull)
         self.terminals.append(holder)
         holder.type("inside", "inside")
         return holder.process.pid
 
     def inside(self, namespace=None):
-        return ["nsenter", "--target", str(namespace or self.namespace), "--net"]
+        return namespaces.inside(namespace or self.namespace, "--net")
 
     def shell(self, script, namespace=None):
         subprocess.run([*self.inside(namespace), "sh", "-ec", script], check=True)
