@@ -21,6 +21,7 @@ TRIMS = {
             drivers/{accel,clk,crypto,gpu,hwmon,iio,infiniband,input,media,net/wireless,pinctrl,staging,usb,video} \\
             ! -type d ! -name 'Kconfig*' ! -name 'Makefile*' ! -name Kbuild -delete""",
     "llhttp": "mv src nodejs && mv nodejs/deps/llhttp src && rm -rf nodejs",
+    "mimalloc": "mv src luametatex && mv luametatex/source/libraries/mimalloc src && rm -rf luametatex",
     # The tests and the manual are three quarters of the source. Configure would spend half its time on their rules.
     "openssl": """find src/{demos,doc,fuzz,test} ! -type d ! -name build.info -delete &&
         truncate -s 0 src/{apps,doc,fuzz}/build.info""",

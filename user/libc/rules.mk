@@ -49,18 +49,12 @@ $(LIBC)/shared_heap.o: user/libc/allocators/shared_heap.c $(LIBC)/newlib.stamp $
 	@$(NEWLIB_COMPILE) -fno-builtin -D_LIBC -isystem $(LIBC)/newlib $(USER_INCLUDE_OS) -c $< -o $@
 
 MIMALLOC := $(THIRD)/mimalloc/src
-
-# mimalloc includes this header only for NUMA on Linux.
-MIMALLOC_EMPTY_HEADER := $(LIBC)/mimalloc/sys/syscall.h
-$(MIMALLOC_EMPTY_HEADER):
-	@mkdir -p $(@D) && touch $@
-lint-needs: $(MIMALLOC).stamp $(MIMALLOC_EMPTY_HEADER) $(LIBC)/newlib.stamp
+lint-needs: $(MIMALLOC).stamp $(LIBC)/newlib.stamp
 
 # mimalloc's names are local, so that a program can have a copy of its own.
-$(LIBC)/mimalloc.o: user/libc/allocators/thread_heap.c $(MIMALLOC).stamp $(NEWLIB_STAMP) $(FLAGS) | $(IDL_STAMP) \
-  $(MIMALLOC_EMPTY_HEADER)
+$(LIBC)/mimalloc.o: user/libc/allocators/thread_heap.c $(MIMALLOC).stamp $(NEWLIB_STAMP) $(FLAGS) | $(IDL_STAMP)
 	@$(COMPILE) $(USER_CFLAGS) $(WARN) $(LEAF_FLAGS) -iquote user/libc $(USER_INCLUDE_C) $(USER_INCLUDE_OS) \
-	  -isystem $(MIMALLOC)/src -isystem $(MIMALLOC)/include -isystem $(LIBC)/mimalloc -c $< -o $@
+	  -isystem $(MIMALLOC)/src -isystem $(MIMALLOC)/include -c $< -o $@
 $(LIBC)/thread_heap.o: $(LIBC)/mimalloc.o
 	@llvm-objcopy --wildcard --keep-global-symbol='libc_thread_heap*' $< $@
 -include $(LIBC)/shared_heap.d $(LIBC)/mimalloc.d $(NEWLIB_REPAIRED:.o=.d)

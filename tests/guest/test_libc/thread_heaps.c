@@ -29,11 +29,16 @@ static void warm_up(void)
         free(seen = malloc(1));
 }
 
-static uint64_t charged_mib(void)
+static uint64_t charged_bytes(void)
 {
     struct budget_info budget;
     CHECK(!os_control(os_budget(), OP_BUDGET_INFO, (uint64_t)&budget, 0, 0, 0).err);
-    return budget.used_bytes / MIB;
+    return budget.used_bytes;
+}
+
+static uint64_t charged_mib(void)
+{
+    return charged_bytes() / MIB;
 }
 
 static void *on_thread(void *(*entry)(void *))
@@ -124,6 +129,36 @@ static void test_freed_memory_serves_the_other_allocator(void)
     CHECK(charged_mib() < before + 24 + 12);
     thin_out(list, INT32_MAX);
     free(above);
+}
+
+enum { WAVE_THREADS = 40, WAVES = 12 };
+static pthread_barrier_t all_have_heaps;
+
+static void *get_heap_and_wait(void *unused)
+{
+    warm_up();
+    pthread_barrier_wait(&all_have_heaps);
+    return NULL;
+}
+
+static void run_wave(void)
+{
+    pthread_t threads[WAVE_THREADS];
+    for (int i = 0; i < WAVE_THREADS; i++)
+        CHECK(pthread_create(&threads[i], NULL, get_heap_and_wait, NULL) == 0);
+    for (int i = 0; i < WAVE_THREADS; i++)
+        CHECK(pthread_join(threads[i], NULL) == 0);
+}
+
+static void test_ended_threads_leave_nothing(void)
+{
+    CHECK(pthread_barrier_init(&all_have_heaps, NULL, WAVE_THREADS) == 0);
+    run_wave();
+    const uint64_t before = charged_bytes();
+    for (int wave = 0; wave < WAVES; wave++)
+        run_wave();
+    CHECK(charged_bytes() < before + MIB / 4);
+    pthread_barrier_destroy(&all_have_heaps);
 }
 
 static size_t *places[PLACES];
@@ -224,6 +259,7 @@ void test_thread_heaps(void)
 {
     on_thread(use_each_function);
     test_freed_memory_serves_the_other_allocator();
+    test_ended_threads_leave_nothing();
     test_fork_and_signals_beside_busy_threads();
     check_child(exhaust_a_limit);
 }

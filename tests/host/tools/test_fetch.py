@@ -254,3 +254,10 @@ def test_the_patches_fit_the_listed_series(host, monkeypatch):
         pinned = TOP / "tools/patches" / name / "versions"
         series = table.Series(entry.choices[0].suite, entry.choices[0].upstream)
         assert not pinned.exists() or any(map(series.has, pinned.read_text().split())), name
+
+
+@pytest.mark.gate
+def test_no_build_on_debian_13_needs_debian_12(monkeypatch):
+    monkeypatch.chdir(TOP)
+    monkeypatch.setattr(table, "host_suite", lambda: "trixie")
+    assert {series.suite for entry in table.read().values() for series in entry.choices} <= {"trixie", "forky"}

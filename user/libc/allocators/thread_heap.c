@@ -11,6 +11,7 @@
 #include <base/assert.h>
 #include <os/service.h>
 #include <sys/param.h>
+#include <sys/resource.h>
 
 #include "allocators/mimalloc_port.h"
 #include "process/process.h"
@@ -94,7 +95,7 @@ static void settle(struct thread_heap *heap)
 {
     settled += heap->drift;
     heap->drift = 0;
-    heap->least_drift = -SHRINKAGE_BYTES - (int64_t)(mi_get_default_heap()->page_count * MI_SMALL_PAGE_SIZE / 4);
+    heap->least_drift = -SHRINKAGE_BYTES - (int64_t)(mi_prim_get_default_heap()->page_count * MI_SMALL_PAGE_SIZE / 4);
     settled_at_discard = MIN(settled_at_discard, settled);
     if (settled - settled_at_discard > GROWTH_BYTES + settled_at_discard / 8) {
         settled_at_discard = settled;
@@ -146,7 +147,7 @@ void libc_thread_heap_close(void)
             own->next->link = own->link;
         mi_free(own);
         own = NULL;
-        mi_thread_done();
+        mimalloc_end_thread();
     }
     __malloc_unlock(NULL);
 }
@@ -204,10 +205,10 @@ __attribute__((flatten)) void *libc_thread_heap_malloc(size_t bytes)
     signals_hold();
     if (UNLIKELY(!own || bytes > MI_SMALL_SIZE_MAX))
         return malloc_slowly(bytes);
-    mi_page_t *page = _mi_get_free_small_page(padded(bytes));
+    mi_page_t *page = _mi_heap_get_free_small_page(mi_prim_get_default_heap(), padded(bytes));
     if (UNLIKELY(!page->free))
         return malloc_slowly(bytes);
-    void *block = _mi_page_malloc(mi_get_default_heap(), page, padded(bytes), false);
+    void *block = _mi_page_malloc(mi_prim_get_default_heap(), page, padded(bytes), false);
     own->drift += page->xblock_size;
     return UNLIKELY(signals_release_only()) ? after_handlers(block) : block;
 }
