@@ -21,7 +21,7 @@ void fail(const char *format, ...)
 {
     va_list arguments;
     va_start(arguments, format);
-    fprintf(stderr, "seed %lu at %.3f s: ", running_seed, (double)host_now() / SECOND);
+    fprintf(stderr, "seed %lu at %.3f s: ", running_seed, (double)host_now() / NS_PER_S);
     vfprintf(stderr, format, arguments);
     va_end(arguments);
     fputc('\n', stderr);

@@ -220,9 +220,9 @@ static void intruder_step(void)
 static void run_rank(struct fs *unused, void *rank)
 {
     struct rank *r = rank;
-    for (uint32_t left = steps; !is_killed; pause_for(1 + below(below(4) ? MILLISECOND : 50 * MILLISECOND))) {
+    for (uint32_t left = steps; !is_killed; pause_for(1 + below(below(4) ? NS_PER_MS : 50 * NS_PER_MS))) {
         if (is_frozen || host_now() < resumes_at || (!left && !resumes_at)) {
-            pause_for(below(20 * MILLISECOND));
+            pause_for(below(20 * NS_PER_MS));
             continue;
         }
         r->is_in_step = true;
@@ -261,9 +261,9 @@ static void lose_nodes(void)
 
 static void lose_nodes_soon(struct fs *unused)
 {
-    pause_for(below(below(2) ? SECOND / 4 : 2 * SECOND));
+    pause_for(below(below(2) ? NS_PER_S / 4 : 2 * NS_PER_S));
     while (is_being_read)
-        pause_for(MILLISECOND);
+        pause_for(NS_PER_MS);
     lose_nodes();
 }
 
@@ -303,13 +303,13 @@ static void kill_survivors(void)
             marked_caller_end();
         EACH_RANK (r)
             while (r != caller && r->node == home && r->is_in_step) { /* the handlers do not know these */
-                pause_for(MILLISECOND / 10);
+                pause_for(NS_PER_MS / 10);
             }
         settle(home);
     }
     EACH_RANK (r)
         while (r->is_running)
-            pause_for(MILLISECOND);
+            pause_for(NS_PER_MS);
     for (uint32_t node = 1; node <= MEMBERS; node++)
         if (!is_off[node] && node != home)
             settle(node);
@@ -353,18 +353,18 @@ static void run_round(bool commits)
 {
     start_mover(mover_creates, journal + 1);
     while (!undo.has_ended && !is_off[home])
-        pause_for(MILLISECOND);
+        pause_for(NS_PER_MS);
     if (has_loss)
         return;
     CHECK_STRING(undo.reason, "");
     is_frozen = true;
     while (is_any_in_step() && !has_loss)
-        pause_for(MILLISECOND);
+        pause_for(NS_PER_MS);
     commits_left = MEMBERS;
     for (uint32_t node = 1; node <= MEMBERS && !has_loss; node++)
         spawn(on(node), commit_node);
     while (commits_left && !has_loss)
-        pause_for(MILLISECOND);
+        pause_for(NS_PER_MS);
     if (!has_loss)
         journal++;
     if (!has_loss && commits) {
@@ -420,15 +420,15 @@ static void run_until_loss(void)
     start_ranks();
     spawn(NULL, lose_nodes_soon);
     while (!has_loss) {
-        pause_for(below(SECOND / 2));
+        pause_for(below(NS_PER_S / 2));
         if (!has_loss && below(2))
             run_round(below(2));
     }
     if (below(2)) /* the survivors go on, while the lost node's changes are undecided */
-        pause_for(below(SECOND));
-    resumes_at = host_now() + 10 * SECOND;
+        pause_for(below(NS_PER_S));
+    resumes_at = host_now() + 10 * NS_PER_S;
     restart_nodes();
-    pause_for(10 * SECOND + below(SECOND / 10));
+    pause_for(10 * NS_PER_S + below(NS_PER_S / 10));
     kill_survivors();
     place_again();
 }
@@ -443,14 +443,14 @@ static void reopen_undisturbed(void)
 /* The scheduler ends member 0's mover too, if its node has survived. */
 static void interrupt_undo(void)
 {
-    pause_for(below(below(2) ? SECOND : 4 * SECOND));
+    pause_for(below(below(2) ? NS_PER_S : 4 * NS_PER_S));
     while (is_being_read)
-        pause_for(MILLISECOND);
+        pause_for(NS_PER_MS);
     lose_nodes();
     restart_nodes();
     if (!is_off[home])
         mover_kill();
-    pause_for(10 * SECOND);
+    pause_for(10 * NS_PER_S);
     kill_survivors();
     place_again();
 }
@@ -507,7 +507,7 @@ static void delay_some_calls(void)
     const bool is_members = caller_mark.task != 0;
     caller_mark = (struct task_mark){0};
     if (is_members && below(2))
-        pause_for(below(20 * MILLISECOND));
+        pause_for(below(20 * NS_PER_MS));
 }
 
 void run_job_model(void)

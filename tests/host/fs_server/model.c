@@ -9,7 +9,7 @@ uint32_t touched_count;
 void trace(const char *who, const char *what, const char *path, const char *to, err_t err)
 {
     if (world.trace)
-        printf("%9.3f %s: %s %s %s -> %u\n", (double)host_now() / SECOND, who, what, path, to, err);
+        printf("%9.3f %s: %s %s %s -> %u\n", (double)host_now() / NS_PER_S, who, what, path, to, err);
 }
 
 struct fs *elsewhere(void)

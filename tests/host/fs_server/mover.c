@@ -57,7 +57,7 @@ void mover_kill(void)
 const char *mover_await(void)
 {
     while (!undo.has_ended)
-        pause_for(SECOND / 10);
+        pause_for(NS_PER_S / 10);
     return undo.reason;
 }
 
@@ -89,14 +89,14 @@ void fail(enum mover_status status, const char *format, ...)
     undo_abandon(status);
     undo.has_given_up = status == MOVER_CANNOT_UNDO;
     for (undo.has_ended = true;;)
-        pause_for(1000 * SECOND);
+        pause_for(1000 * NS_PER_S);
 }
 
 void must(err_t err, const char *what)
 {
     while (is_killed) {
         undo.has_ended = true;
-        pause_for(1000000 * SECOND);
+        pause_for(1000000 * NS_PER_S);
     }
     if (err)
         fail(MOVER_FAILED, "cannot %s: error %u", what, err);

@@ -59,7 +59,7 @@ err_t __wrap_os_call(handle_t endpoint, struct message *m, uint64_t deadline)
 {
     struct ipc_call *call = ipc_begin(endpoint, m);
     while (deadline == NEVER && !ipc_has_ended(call))
-        pause_for(MILLISECOND);
+        pause_for(NS_PER_MS);
     return ipc_finish(call, m, deadline);
 }
 
@@ -70,7 +70,7 @@ err_t __wrap_os_serve(struct server *s)
     pool[pool_size++] = (struct pooled){.server = s};
     endpoint_serve_inline(s->endpoint, receive_one);
     for (;;)
-        pause_for(1000 * SECOND);
+        pause_for(1000 * NS_PER_S);
 }
 
 static struct start {
@@ -114,7 +114,7 @@ static void start_process(uint32_t node)
     served_fs = on(node);
     spawn(&the_fs, run_main);
     while (!pool_size)
-        pause_for(MILLISECOND);
+        pause_for(NS_PER_MS);
 }
 
 void server_start(uint32_t node)

@@ -76,7 +76,7 @@ static void test_members_share_commits(void)
     for (running = 0; running < MEMBERS;)
         spawn(on(++running), write_own_part);
     while (running)
-        pause_for(MILLISECOND);
+        pause_for(NS_PER_MS);
     const struct inode after = inode_at("/output");
     CHECK_EQUAL(after.fields.bytes, SYNCS * MEMBERS * PART_BYTES);
     CHECK_EQUAL(after.receipts.bytes, MEMBERS * sizeof(struct receipt));

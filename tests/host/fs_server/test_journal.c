@@ -252,7 +252,7 @@ static void edit_in_place(const char *path, const char *text)
 {
     OK(write_file(on(3), "/edited", 0, TEXT(text)));
     OK(path_rename(on(3), "/edited", path));
-    pause_for(10 * SECOND);
+    pause_for(10 * NS_PER_S);
 }
 
 #define TAKEN "another program has renamed, replaced or removed a file that it changed in /data/"
@@ -385,7 +385,7 @@ static void test_a_locked_file_stays(void)
 
 static void close_other_soon(struct fs *unused)
 {
-    pause_for(2 * SECOND);
+    pause_for(2 * NS_PER_S);
     OK(opener_close(&other));
 }
 
@@ -517,7 +517,7 @@ static void test_removing_makes_space_on_a_full_disk(void)
     begin();
     fill("/filler");
     OK(names_unlink(data, NEVER, false, "/data/filler"));
-    pause_for(10 * SECOND);
+    pause_for(10 * NS_PER_S);
     OK(write_file(on(2), "/more", 0, pattern(2, 4u << 20)));
     OK(put(OLD, OPEN_APPEND, " own"));
     CHECK_STRING(take_back(), "/data was too full to keep what would undo its changes");
@@ -639,9 +639,9 @@ static void test_undo_after_a_commit_without_quorum(void)
     OK(file_sync(file, NEVER));
     write_text(file, FILE_OFFSET_OWN, " lost");
     isolate(1, true);
-    pause_for(60 * SECOND);
+    pause_for(60 * NS_PER_S);
     isolate(1, false);
-    pause_for(10 * SECOND);
+    pause_for(10 * NS_PER_S);
     CHECK(file_write(file, NEVER, FILE_OFFSET_OWN, " rejected", 9, NULL) != E_OK);
     write_text(file, FILE_OFFSET_OWN, " two");
     OK(file_truncate(file, NEVER, 2));
@@ -723,7 +723,7 @@ static void test_a_copied_journal_of_0_3_is_not_used(void)
     begin();
     OK(put(OLD, OPEN_APPEND, " own"));
     caller_mark = (struct task_mark){0};
-    OK(names_change(data, NEVER, CHANGE_MODIFIED, 0, 0, 0, 0, SECOND, "/data" JOURNALS "/1" JOURNAL_SUFFIX));
+    OK(names_change(data, NEVER, CHANGE_MODIFIED, 0, 0, 0, 0, NS_PER_S, "/data" JOURNALS "/1" JOURNAL_SUFFIX));
     CHECK_STRING(take_back(), "it was still running when /data was backed up");
 }
 

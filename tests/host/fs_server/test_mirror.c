@@ -84,7 +84,7 @@ static void test_a_failed_commit_is_repeated(void)
     CHECK(file_sync(file, NEVER) != E_OK);
     memory_reclaim(memory);
     isolate(1, false);
-    pause_for(10 * SECOND);
+    pause_for(10 * NS_PER_S);
     OK(file_sync(file, NEVER));
     check_text(PATH, "0s23");
 }
@@ -102,7 +102,7 @@ static void test_a_failed_read_gives_no_page(void)
     CHECK(memory_touch(memory, 0, false) != E_OK && memory_touch(memory, 0, true) != E_OK);
     for (uint32_t node = 1; node <= 3; node++)
         world.nodes[node].disk.failing_reads = 0;
-    pause_for(30 * SECOND);
+    pause_for(30 * NS_PER_S);
     CHECK(memcmp(memory_at(memory), contents.at, contents.bytes) == 0);
 }
 
@@ -129,7 +129,7 @@ static void test_evicted_pages_return_with_all_changes(void)
     const handle_t memory = map(STORES);
     const uint32_t free_before = free_pages;
     memory_store(memory, 0, "s");
-    pause_for(10 * SECOND);
+    pause_for(10 * NS_PER_S);
     CHECK_EQUAL(free_pages, free_before);
     memory_reclaim(memory);
     write_text(file, 1, "w");
@@ -153,7 +153,7 @@ static void test_an_abandoned_mapping_is_stored_and_freed(void)
     memory_store(memory, 0, expected);
     os_handle_close(memory);
     os_handle_close(file);
-    pause_for(20 * SECOND);
+    pause_for(20 * NS_PER_S);
     check_text(PATH, expected);
     CHECK_EQUAL(memories_open(), 0);
 }
@@ -186,7 +186,7 @@ static void test_a_shared_mapping_resumes(void)
     memory_store(memory, 2, "S");
     OK(put(PATH, OPEN_APPEND, "w"));
     CHECK_STRING(memory_at(memory), "sNS3w");
-    pause_for(10 * SECOND);
+    pause_for(10 * NS_PER_S);
     check_text(PATH, "sNS3w");
     EXPECT_ERROR(claim_on_another_node(), E_AGAIN);
 }
@@ -207,7 +207,7 @@ static void test_a_resumed_mapping_keeps_a_removed_file(void)
     const handle_t memory = map(FILE_MAP_SHARED);
     OK(names_unlink(data, NEVER, false, PATH));
     restart();
-    pause_for(300 * SECOND);
+    pause_for(300 * NS_PER_S);
     CHECK_STRING(memory_at(memory), "0123");
 }
 
@@ -228,12 +228,12 @@ static void test_lost_stores_end_a_mapping(void)
         const handle_t memory = map(STORES);
         memory_store(memory, 0, "s");
         isolate(1, true);
-        pause_for(was_committing ? 8 * SECOND : 0);
+        pause_for(was_committing ? 8 * NS_PER_S : 0);
         restart();
         isolate(1, false);
         CHECK_EQUAL(memory_bytes(memory), 0);
         CHECK_EQUAL(kept_count(), 0);
-        pause_for(20 * SECOND);
+        pause_for(20 * NS_PER_S);
         check_text(PATH, "0123");
     }
 }
@@ -266,7 +266,7 @@ static void test_stores_do_not_outlast_a_lock_file(void)
             lock_another_file();
         restart();
         EXPECT_ERROR(memory_touch(memory, 0, true), E_GONE);
-        pause_for(20 * SECOND);
+        pause_for(20 * NS_PER_S);
     }
 }
 
@@ -281,7 +281,7 @@ static void test_unrelated_locks_spare_a_mapping(void)
     file = open_file(PATH, OPEN_READ | OPEN_WRITE);
     const handle_t writable = map(STORES);
     os_handle_close(lock_another_file());
-    pause_for(3 * SECOND);
+    pause_for(3 * NS_PER_S);
     act_as(OWNER_USER_ROLE);
     lock_another_file();
     restart();

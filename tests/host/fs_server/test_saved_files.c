@@ -61,7 +61,7 @@ static void test_a_held_file_outlasts_its_name_without_a_trace(void)
     CHECK_STRING(text, "input");
     os_handle_close(file);
     OK(path_remove(on(2), "/held", true));
-    pause_for(10 * SECOND);
+    pause_for(10 * NS_PER_S);
     EXPECT_ERROR(reopen(now.inode, 0, OPEN_READ, &file), E_NO_ENTRY);
 }
 

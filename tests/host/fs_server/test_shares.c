@@ -29,7 +29,7 @@ static struct holding hold_all_but_one(enum resource resource, uint64_t capacity
 
 static void check_that_nothing_is_held(void)
 {
-    pause_for(30 * SECOND);
+    pause_for(30 * NS_PER_S);
     CHECK_EQUAL(on(1)->accounts->holdings.bytes, 0);
 }
 

@@ -246,7 +246,7 @@ static void other_step(void)
 /* All the time, on names of its own in the task's main directory. */
 static void neighbour(struct fs *unused)
 {
-    for (char path[PATH_BYTES]; others_run; pause_for(below(20 * MILLISECOND))) {
+    for (char path[PATH_BYTES]; others_run; pause_for(below(20 * NS_PER_MS))) {
         snprintf(path, sizeof path, WORK "/other%u", (unsigned)below(6));
         if (below(3))
             OK(other_write(elsewhere(), path));
@@ -289,7 +289,7 @@ static void task(struct fs *unused)
             begin_journal();
         }
         if (below(10) == 0)
-            pause_for(below(2 * SECOND));
+            pause_for(below(2 * NS_PER_S));
     }
     is_running = false;
 }
@@ -302,7 +302,7 @@ static void lose_node(void)
     power_on(old);
     home = old % 3 + 1;
     memset(open_files, 0, sizeof open_files);
-    pause_for(10 * SECOND);
+    pause_for(10 * NS_PER_S);
     OK(lease_fence_others(on(home)));
     await_health(on(home)); /* which decides the changes that were in flight */
     server_start(home);
@@ -321,14 +321,14 @@ static void run_until_loss(void)
     /* Others' steps are not cut in half, or the model would not know their outcome. */
     uint64_t cut_at = DEADLINE_NEVER;
     if (company != SHARING)
-        cut_at = host_now() + below(below(2) ? SECOND / 4 : 3 * SECOND);
+        cut_at = host_now() + below(below(2) ? NS_PER_S / 4 : 3 * NS_PER_S);
     while (is_running && host_now() < cut_at)
-        pause_for(smaller(cut_at - host_now(), MILLISECOND));
+        pause_for(smaller(cut_at - host_now(), NS_PER_MS));
     end_tasks_of(on(home));
     others_run = false;
     power_off(home);
     while (!has_others_stopped)
-        pause_for(MILLISECOND);
+        pause_for(NS_PER_MS);
     lose_node();
 }
 
@@ -370,7 +370,7 @@ static bool recover(void)
     const struct item *held = hold_a_file(&holder);
     mover_start(mover_undoes, options);
     while (!held && below(3) == 0) {
-        pause_for(below(below(2) ? SECOND : 4 * SECOND));
+        pause_for(below(below(2) ? NS_PER_S : 4 * NS_PER_S));
         was_interrupted = true;
         lose_node();
         options.next = journal;

@@ -56,7 +56,7 @@ static void start_each(task_function *task)
     for (uint32_t i = 0; i < WRITERS; i++) {
         running++;
         host_spawn(on(1), task, &files[i]);
-        pause_for(MILLISECOND);
+        pause_for(NS_PER_MS);
     }
 }
 
@@ -73,12 +73,12 @@ static void end_waits(uint32_t file_count)
     for (uint32_t i = 0; i < file_count; i++)
         mutex_unlock(mutex_of(i));
     while (running)
-        pause_for(MILLISECOND);
+        pause_for(NS_PER_MS);
 }
 
 static void check_that_nothing_is_held(void)
 {
-    pause_for(3 * SECOND);
+    pause_for(3 * NS_PER_S);
     CHECK_EQUAL(on(1)->accounts->holdings.bytes, 0);
     CHECK_EQUAL(on(1)->files->open.count, 0);
 }

@@ -20,7 +20,7 @@ uint64_t host_memory_bytes(void)
 
 uint64_t host_now(void)
 {
-    return SECOND;
+    return NS_PER_S;
 }
 
 void host_copy(void *to, struct slice from)

@@ -16,7 +16,7 @@ static uint64_t default_limits[QUOTA_RESOURCES], alices_limits[QUOTA_RESOURCES];
 err_t host_quota_get(struct fs *fs, uint32_t user, uint32_t resource, uint64_t *limit)
 {
     const uint64_t *limits = user == ALICE ? alices_limits : default_limits;
-    pause_for(below(MILLISECOND / 10));
+    pause_for(below(NS_PER_MS / 10));
     if (user == LAB && resource == QUOTA_BYTES) {
         *limit = 3 * MIB;
         return E_OK;
@@ -41,13 +41,13 @@ err_t host_space_shares_get(struct fs *fs)
 void limit_first_account(uint64_t bytes)
 {
     alices_limits[QUOTA_BYTES] = bytes;
-    pause_for(2 * SECOND); /* until every node knows */
+    pause_for(2 * NS_PER_S); /* until every node knows */
 }
 
 void limit_all_accounts(uint64_t bytes)
 {
     default_limits[QUOTA_BYTES] = bytes;
-    pause_for(2 * SECOND);
+    pause_for(2 * NS_PER_S);
 }
 
 /* In pieces, as programs do. A refused write must not cost the earlier ones, so an error of the close goes first. */
@@ -94,7 +94,7 @@ static struct charge usage_of(struct fs *fs, uint32_t user)
 {
     struct array charges = {0};
     struct charge charge = {0};
-    pause_for(SECOND); /* for the reaper */
+    pause_for(NS_PER_S); /* for the reaper */
     OK(usage_read(fs, (struct user_range){user, user}, PATIENCE, &charges));
     (void)slice_get(array_slice(&charges), &charge, sizeof charge);
     array_free(&charges);
@@ -145,10 +145,10 @@ static void limit_bytes(void)
 static void limit_files(void)
 {
     default_limits[QUOTA_FILES] = 150;
-    pause_for(2 * SECOND);
+    pause_for(2 * NS_PER_S);
     for (uint32_t i = 2; i < 150; i++)
         OK(write_as(on(1), BOB, numbered("f", i).text, 0, 0));
-    pause_for(SECOND);
+    pause_for(NS_PER_S);
     EXPECT_ERROR((path_create)(on(2), AS(BOB), "d", FILE_DIRECTORY, 0755, NO_BYTES, NULL), E_QUOTA);
     OK(write_as(on(2), BOB, "f2", 0, MIB));
     OK((path_remove)(on(2), AS(BOB), "f2", false));
@@ -171,7 +171,7 @@ static void limit_all_nodes(void)
     for (racers = 0; racers < world.count; racers++)
         spawn(on(racers + 1), race);
     while (racers)
-        pause_for(SECOND);
+        pause_for(NS_PER_S);
     const uint64_t bytes = (uint64_t)usage_of(on(1), ALICE).amounts[QUOTA_BYTES];
     EXPECT(bytes >= 4 * MIB && bytes <= 6 * MIB);
 }
@@ -202,7 +202,7 @@ static uint64_t counting_ends_at;
 
 static void restart_counting(struct fs *fs)
 {
-    for (; host_now() < counting_ends_at; pause_for(50 * MILLISECOND))
+    for (; host_now() < counting_ends_at; pause_for(50 * NS_PER_MS))
         fs->drives[0].replica.store->doubts_raised++;
 }
 
@@ -218,7 +218,7 @@ static void limit_after_a_restart(void)
     power_off(2);
     power_on(2);
     await_health(on(1));
-    prolong_counting(30 * SECOND);
+    prolong_counting(30 * NS_PER_S);
     EXPECT_ERROR(write_as(on(2), ALICE, "more", 0, 1), E_QUOTA);
 }
 
@@ -236,7 +236,7 @@ void scenario_quotas(void)
     limit_all_nodes();
     power_off(4);
     expect_usage(on(1), BOB, 4 * MIB, 150);
-    pause_for(100 * SECOND);
+    pause_for(100 * NS_PER_S);
     await_health(on(1));
     expect_usage(on(1), BOB, 4 * MIB, 150);
     power_on(4);

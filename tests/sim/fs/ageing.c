@@ -16,7 +16,7 @@ static struct store *store_of(uint32_t node)
 static void set_day(int64_t day)
 {
     world.calendar_offset = (uint64_t)day * DAY;
-    pause_for(30 * SECOND);
+    pause_for(30 * NS_PER_S);
 }
 
 static bool has_daily(const char *date)
@@ -46,7 +46,7 @@ void scenario_wrong_dates(void)
         if (below(2)) { /* the next server cannot know that the date has changed */
             power_off(1);
             power_on(1);
-            pause_for(30 * SECOND);
+            pause_for(30 * NS_PER_S);
         }
         EXPECT(has_daily("2023-11-15") && has_daily("2023-11-16") && count_snapshots() <= 6 && world.reports == i + 1);
     }
@@ -66,7 +66,7 @@ void scenario_wrong_dates(void)
 
 static uint64_t slow_network(uint32_t from, const struct envelope *envelope)
 {
-    return from == envelope->node ? 0 : 100 * MILLISECOND;
+    return from == envelope->node ? 0 : 100 * NS_PER_MS;
 }
 
 static uint64_t replace_disk(uint32_t node)
@@ -137,9 +137,9 @@ void scenario_former_marks(void)
 
     const uint64_t absent = store_of(4)->id;
     power_off(4);
-    pause_for(10 * SECOND);
+    pause_for(10 * NS_PER_S);
     (void)take_snapshot(on(1), "new-epoch");
-    pause_for(30 * SECOND);
+    pause_for(30 * NS_PER_S);
     EXPECT(has_mark(absent));
     for (uint32_t node = 1; node <= 3; node++)
         EXPECT(has_mark(store_of(node)->id));

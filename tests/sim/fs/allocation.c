@@ -28,7 +28,7 @@ static void allocate_all(struct fs *fs)
 {
     struct opener o;
     OK(opener_open(fs, "shared", OPEN_WRITE, 0, NO_FENCE, &o));
-    pause_for(below(SECOND / 10));
+    pause_for(below(NS_PER_S / 10));
     OK(allocate_range(&o, ALLOCATE_GROW, 0, (uint64_t)BLOCKS * CHUNK_BYTES));
     OK(opener_close(&o));
     allocators--;
@@ -54,7 +54,7 @@ static void write_beside_allocations(void)
             EXPECT(count == sizeof found && found == block);
         }
         while (allocators)
-            pause_for(SECOND);
+            pause_for(NS_PER_S);
     }
     EXPECT(reader.file->inode.fields.chunks >= BLOCKS);
     OK(opener_close(&writer));
@@ -71,7 +71,7 @@ static void end_unnamed_files(void)
         OK(opener_write(&o[i], 0, pattern(i, 100000), NO_ORIGIN));
         EXPECT_ERROR(set_xattr(&o[i], NO_BYTES), E_NOT_SUPPORTED);
     }
-    pause_for(3 * SECOND);
+    pause_for(3 * NS_PER_S);
     OK(sweep_everywhere(on(1), FS_SCRUB));
     await_health(on(1));
     OK(opener_link(&o[0], ADMIN, "named"));

@@ -350,10 +350,10 @@ static void pass_through_fault(void)
         world.nodes[node].drained ^= true;
     else
         spawn(on(node), sweep_all);
-    pause_for(below(below(6) ? SECOND / 2 : 2 * PATIENCE));
+    pause_for(below(below(6) ? NS_PER_S / 2 : 2 * PATIENCE));
     world.loss_percent = world.delay_percent = world.nodes[node].disk.flushes_until_cut = 0;
     isolate(node, false);
-    pause_for(MILLISECOND); /* for a cut that is due */
+    pause_for(NS_PER_MS); /* for a cut that is due */
     if (!on(node))
         power_on(node);
 }
@@ -370,7 +370,7 @@ static void run_under_faults(err_t (*run)(struct fs *))
         client.server = on(1 + (uint32_t)below(world.count));
         spawn(client.server, client_task);
         while (client.server && on(machine_of(client.server->node)) == client.server) {
-            pause_for(below(SECOND / 10));
+            pause_for(below(NS_PER_S / 10));
             if (faults) {
                 faults--;
                 pass_through_fault();
@@ -404,7 +404,7 @@ void scenario_backup(void)
         backup = &chain[i];
         backup->base = i ? chain[i - 1].snapshot : 0;
         backup->snapshot = take_snapshot(on(1), (char[]){(char)('0' + i), 0}).epoch;
-        pause_for(SECOND); /* for the reaper, which corrects link counts */
+        pause_for(NS_PER_S); /* for the reaper, which corrects link counts */
         digest = digest_tree("");
         run_under_faults(back_up);
     }

@@ -8,7 +8,7 @@
 #define PROGRAMS_PER_NODE 2u
 #define FAULTS            10u
 #define SPAN_BYTES        48u
-#define RAFT_STEP         (100 * MILLISECOND)
+#define RAFT_STEP         (100 * NS_PER_MS)
 
 static const char *const shared[] = {"one", "two", "log", "locked"};
 static const char *const other_names[] = {"x", "d/x", "d/y"};
@@ -99,7 +99,7 @@ static err_t take_step(struct opener *o)
 
 static void think(void)
 {
-    pause_for(below(below(4) ? 100 * MILLISECOND : 3 * SECOND));
+    pause_for(below(below(4) ? 100 * NS_PER_MS : 3 * NS_PER_S));
 }
 
 /* Half of the programs go on after an error. */
@@ -190,7 +190,7 @@ static void end_programs(void)
     is_ending = true;
     for (uint32_t node = 1; node <= world.count; node++)
         while (programs[node])
-            pause_for(SECOND);
+            pause_for(NS_PER_S);
     is_ending = false;
 }
 
@@ -198,12 +198,12 @@ static void end_programs(void)
 
 static uint64_t draw_duration(void)
 {
-    const uint64_t timeouts[] = {PERMIT_TIME,           PERMIT_TIME + SECOND, SILENCE,      RPC_PATIENCE,
-                                 PERMIT_TIME + SILENCE, PATIENCE / 2,         lease_length, PATIENCE,
-                                 PATIENCE + SILENCE,    3 * PATIENCE};
+    const uint64_t timeouts[] = {
+        PERMIT_TIME,  PERMIT_TIME + NS_PER_S, SILENCE,  RPC_PATIENCE,       PERMIT_TIME + SILENCE,
+        PATIENCE / 2, lease_length,           PATIENCE, PATIENCE + SILENCE, 3 * PATIENCE};
     if (!below(4))
-        return below(8 * SECOND);
-    return timeouts[below(sizeof timeouts / sizeof *timeouts)] - SECOND / 2 + below(2 * SECOND);
+        return below(8 * NS_PER_S);
+    return timeouts[below(sizeof timeouts / sizeof *timeouts)] - NS_PER_S / 2 + below(2 * NS_PER_S);
 }
 
 static void notice_silence(uint32_t node, uint32_t silent)
@@ -248,10 +248,10 @@ static void link_fault(uint32_t node, uint64_t duration, struct sim_link link)
 static void pause_fault(uint32_t node, uint64_t duration)
 {
     pause_node(node, duration);
-    pause_for(smaller(duration, SECOND));
-    if (duration > SECOND && below(3))
+    pause_for(smaller(duration, NS_PER_S));
+    if (duration > NS_PER_S && below(3))
         spoil_links(node, 0, (struct sim_link){.is_cut = true}, false);
-    pause_for(duration - smaller(duration, SECOND));
+    pause_for(duration - smaller(duration, NS_PER_S));
     spoil_links(node, 0, (struct sim_link){0}, false);
 }
 
@@ -260,13 +260,13 @@ static void fault_task(struct fs *unused)
     const uint32_t node = draw_victim();
     const uint64_t duration = draw_duration(), kind = below(12);
     if (world.trace)
-        printf("%9.3f node %u: fault %lu for %.1f s\n", (double)true_now() / SECOND, number_of(node), kind,
-               (double)duration / SECOND);
+        printf("%9.3f node %u: fault %lu for %.1f s\n", (double)true_now() / NS_PER_S, number_of(node), kind,
+               (double)duration / NS_PER_S);
     if (kind < 4) {
         link_fault(node, duration, (struct sim_link){.is_cut = true, .is_quiet = !below(3)});
     } else if (kind < 6) {
         link_fault(node, duration,
-                   (struct sim_link){.delay = below(500 * MILLISECOND), .loss_percent = below(2) ? 0 : 50});
+                   (struct sim_link){.delay = below(500 * NS_PER_MS), .loss_percent = below(2) ? 0 : 50});
     } else if (kind < 9) {
         pause_fault(node, duration);
     } else if (kind < 10) {
@@ -275,7 +275,7 @@ static void fault_task(struct fs *unused)
         world.nodes[node].disk.stalled = false;
     } else if (on(node) && world.nodes[node].resumes_at <= true_now()) {
         power_off(node);
-        pause_for(below(2) ? duration : below(SECOND));
+        pause_for(below(2) ? duration : below(NS_PER_S));
         power_on(node);
         start_programs(node);
     }
@@ -290,7 +290,7 @@ static void run_calmly(void)
         start_programs(node);
     for (uint32_t node = 1; node <= world.count; node++)
         while (successes[node] < programs[node])
-            pause_for(SECOND);
+            pause_for(NS_PER_S);
     end_programs();
     is_calm = false;
 }
@@ -305,7 +305,7 @@ static void final_task(struct fs *fs)
 
 void scenario_bad_links(void)
 {
-    static const uint64_t leases[] = {2 * SECOND, 5 * SECOND, 5 * SECOND, 30 * SECOND, 60 * SECOND};
+    static const uint64_t leases[] = {2 * NS_PER_S, 5 * NS_PER_S, 5 * NS_PER_S, 30 * NS_PER_S, 60 * NS_PER_S};
     lease_length = leases[below(sizeof leases / sizeof *leases)];
     world.stops_clocks = true;
     world.keeps_order = below(2);
@@ -319,12 +319,12 @@ void scenario_bad_links(void)
     for (uint32_t node = 1; node <= world.count; node++)
         start_programs(node);
     for (uint32_t i = 0; i < FAULTS; i++) {
-        pause_for(below(25 * SECOND));
+        pause_for(below(25 * NS_PER_S));
         faults_running++;
         spawn(NULL, fault_task);
     }
     while (faults_running)
-        pause_for(SECOND);
+        pause_for(NS_PER_S);
     end_programs();
     pause_for(2 * PATIENCE); /* for the last frames, and for each node to learn of a lost lease */
     run_calmly();

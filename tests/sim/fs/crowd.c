@@ -10,7 +10,7 @@ static uint32_t running;
 
 static uint64_t slow_network(uint32_t from, const struct envelope *e)
 {
-    return from == e->node ? 0 : below(200 * MILLISECOND);
+    return from == e->node ? 0 : below(200 * NS_PER_MS);
 }
 
 static struct name file_of(uint32_t node)
@@ -50,7 +50,7 @@ static void run_on_all(void (*task)(struct fs *))
     for (uint32_t node = 1; node <= world.count; node++, running++)
         spawn(on(node), task);
     while (running)
-        pause_for(SECOND / 10);
+        pause_for(NS_PER_S / 10);
 }
 
 static void expect_each_line_once(const char *path)
@@ -90,7 +90,7 @@ void scenario_crowd_on_slow_disks(void)
 {
     start_crowd(NODES_MAX);
     for (uint32_t node = 1; node <= STORES; node++)
-        world.nodes[node].disk.transfer_time = 10 * MILLISECOND;
+        world.nodes[node].disk.transfer_time = 10 * NS_PER_MS;
     create_and_append();
     run_on_all(write_part);
     expect_each_line_once("shared");

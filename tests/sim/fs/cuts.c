@@ -66,12 +66,12 @@ void scenario_power_cuts(void)
             power_on(1);
         spawn(on(1), round % 2 ? reader_task : writer_task);
         while (on(1))
-            pause_for(SECOND / 10);
+            pause_for(NS_PER_S / 10);
         if (round % 2) {
             power_on(1);
             check_files();
             OK(sweep_everywhere(on(1), FS_REPAIR)); /* collects what the cuts left */
-            pause_for(SECOND);
+            pause_for(NS_PER_S);
         }
     }
     EXPECT(on(1)->drives[0].replica.store->format->version == 2);
@@ -90,12 +90,12 @@ void scenario_cut_formatting(void)
         world.nodes[1].disk.flushes_until_cut = 1 + round % FLUSHES;
         power_on(1);
         replica_start(on(1)->drives);
-        pause_for(SECOND);
+        pause_for(NS_PER_S);
         if (on(1))
             power_off(1);
         power_on(1);
         replica_start(on(1)->drives);
-        pause_for(SECOND);
+        pause_for(NS_PER_S);
         const struct store *store = on(1)->drives[0].replica.store;
         EXPECT(store->format && !store->state.doubt_count);
         power_off(1);

@@ -153,7 +153,7 @@ static void restart_after_a_repair(void)
     damage_block(3, place.blocks[0], SECTOR_UNREADABLE);
     OK(chunk_fetch(on(3), place.id, &chunk));
     buffer_drop(chunk);
-    pause_for(SECOND);
+    pause_for(NS_PER_S);
     restart(3);
     await_health(on(1));
     EXPECT(block_is_used(on(3)->drives[0].replica.store->v2, place.blocks[0]));
@@ -215,7 +215,7 @@ void scenario_bad_sectors(void)
         enum sector_fault fault = SECTOR_FLIPPED + below(kind == LOG_GROUP ? 4 : 5);
         do { /* a checkpoint may just have emptied the log */
             OK(write_file(on(1), "recent", 0, pattern(kind, 100)));
-            pause_for(SECOND);
+            pause_for(NS_PER_S);
         } while (!pick_structure(2, kind, &place) || !pick_structure(1, kind, &place));
         damage_same_object(1, kind, place.id, fault);
         damage_same_object(2, kind, place.id, fault);
@@ -280,7 +280,7 @@ void scenario_read_errors(void)
     damage_block(3, (uint64_t)(at - third->medium) / BLOCK_BYTES, fault);
     for (uint32_t failures = 1; failures < 40; failures += 1 + (uint32_t)below(6)) {
         restart_everything();
-        pause_for(below(2) * 3 * SECOND);
+        pause_for(below(2) * 3 * NS_PER_S);
         world.nodes[1].disk.failing_reads = world.nodes[2].disk.failing_reads = failures;
         expect_file(on(2), sample_name(failures).text, sample(failures));
         world.nodes[1].disk.failing_reads = world.nodes[2].disk.failing_reads = 0;
@@ -368,7 +368,7 @@ static void forget_a_write(enum forgetting how)
     free(image);
     power_on(2);
     power_on(3);
-    pause_for(below(20 * SECOND));
+    pause_for(below(20 * NS_PER_S));
     if (below(2))
         restart(2);
     EXPECT_ERROR(read_file(on(2), "balance", &read), E_IO);
@@ -407,7 +407,7 @@ static uint64_t roll_back_after_stamp(uint32_t from, const struct envelope *e)
         return 0;
     world.delay_of = NULL;
     spawn(NULL, roll_back_task);
-    return SECOND;
+    return NS_PER_S;
 }
 
 /* Node 2 tells its stamp, and is rolled back and mounted again before node 1 has raised its mark. */
@@ -448,7 +448,7 @@ static void forget_a_promise(void)
     await_health(on(1));
     header.op = RPC_ACCEPT;
     rpc_start(on(1), &call, &answered, number_of(2), header, buffer_join(SLICE_OF(low), NO_BYTES));
-    EXPECT_ERROR(rpc_wait(&call, host_now() + SECOND), E_STALE_FENCE);
+    EXPECT_ERROR(rpc_wait(&call, host_now() + NS_PER_S), E_STALE_FENCE);
     free(image);
 }
 
@@ -460,7 +460,7 @@ static void forget_a_write_after_a_checkpoint(void)
     OK(register_read(on(1), FIRST_COUNTER, &value));
     power_off(3);
     OK(register_swap(on(1), value, NO_BYTES, HOUSEKEEPING, &value));
-    pause_for(10 * SECOND);
+    pause_for(10 * NS_PER_S);
     on(2)->drives[0].replica.store->v2->changed_bytes += 1u << 30;
     OK(register_swap(on(1), value, SLICE_OF(counter), HOUSEKEEPING, &value));
     power_off(1);
@@ -546,7 +546,7 @@ static void set_counters(struct slice payload)
         struct value *value;
         OK(register_read(on(1), id, &value));
         OK(register_swap(on(1), value, payload, HOUSEKEEPING, NULL));
-        pause_for(SECOND / 10);
+        pause_for(NS_PER_S / 10);
         register_forget(on(1), id);
     }
 }
@@ -578,7 +578,7 @@ void scenario_leaving(void)
     power_off(3);
     world.nodes[4].drained = false;
     power_on(4);
-    pause_for(30 * SECOND);
+    pause_for(30 * NS_PER_S);
     power_on(3);
     await_health(on(1));
     EXPECT(on(1)->roster->current.count == 4);
@@ -609,12 +609,12 @@ void scenario_last_copy(void)
     damage_block(3, 1, SECTOR_GARBLED);
     uint8_t *image = take_image(3);
     power_on(3);
-    pause_for(200 * SECOND);
+    pause_for(200 * NS_PER_S);
     EXPECT(!memcmp(image, world.nodes[3].disk.medium, world.nodes[3].disk.bytes));
     OK(path_remove(on(1), "rare", false));
     reaper_flush(on(1));
     scrub();
-    pause_for(60 * SECOND);
+    pause_for(60 * NS_PER_S);
     await_health(on(1));
     EXPECT(on(1)->roster->current.count == 3 && on(3)->drives[0].replica.store->id != identity);
     expect_all_copies();
@@ -631,10 +631,10 @@ void scenario_late_erasing(void)
     await_health(on(1));
     power_off(3);
     power_on(4);
-    pause_for(40 * SECOND);
+    pause_for(40 * NS_PER_S);
     EXPECT(on(4)->drives[0].replica.store->id == identity);
     power_on(3);
-    pause_for(40 * SECOND);
+    pause_for(40 * NS_PER_S);
     await_health(on(1));
     EXPECT(on(1)->roster->current.count == 4 && on(4)->drives[0].replica.store->id != identity);
     expect_all_copies();
@@ -651,16 +651,16 @@ void scenario_erased_spare(void)
     blank_disk(3);
     power_on(3);
     while (!on(3)->drives[0].replica.store || !on(3)->drives[0].replica.store->state.volume)
-        pause_for(MILLISECOND);
-    pause_for(50 * MILLISECOND);
+        pause_for(NS_PER_MS);
+    pause_for(50 * NS_PER_MS);
     world.nodes[3].disk.broken = true;
     while (on(1)->roster->current.count != 2)
-        pause_for(SECOND);
+        pause_for(NS_PER_S);
     uint64_t identity = on(3)->drives[0].replica.store->id;
     world.nodes[3].disk.broken = false;
     while (!on(3)->drives[0].replica.store->format)
-        pause_for(SECOND / 10);
-    for (uint64_t deadline = host_now() + 20 * SECOND; on(1)->roster->target.count == 2; pause_for(SECOND / 10)) {
+        pause_for(NS_PER_S / 10);
+    for (uint64_t deadline = host_now() + 20 * NS_PER_S; on(1)->roster->target.count == 2; pause_for(NS_PER_S / 10)) {
         struct fs_status status = status_of(on(1), &sum);
         EXPECT(status.health != FS_HEALTHY && host_now() < deadline);
     }
@@ -674,7 +674,7 @@ static uint32_t epochs_left;
 static void raise_epochs(struct fs *fs)
 {
     for (; epochs_left; epochs_left--) {
-        pause_for(below(20 * MILLISECOND));
+        pause_for(below(20 * NS_PER_MS));
         OK(lease_fence_others(fs));
     }
 }

@@ -71,7 +71,7 @@ static void drain_and_wipe(uint32_t node)
     world.nodes[node].drained = true;
     for (int polls = 0; ask(node, FS_DEPART_DRAIN).verdict != FS_DEPARTURE_READY; polls++) {
         EXPECT(polls < 2000);
-        pause_for(SECOND / 4);
+        pause_for(NS_PER_S / 4);
     }
     power_off(node);
     blank_disk(node);
@@ -88,9 +88,9 @@ static void reboot_without_moving_data(uint32_t node)
     uint32_t epoch = on(1)->roster->epoch;
     ask(node, FS_DEPART_KEEP_DATA);
     world.nodes[node].drained = true;
-    pause_for(10 * SECOND);
+    pause_for(10 * NS_PER_S);
     power_off(node);
-    pause_for(300 * SECOND);
+    pause_for(300 * NS_PER_S);
     power_on(node);
     await_health(on(1));
     world.nodes[node].drained = false;
@@ -125,10 +125,10 @@ void scenario_crowded_departure(void)
     expect_refusal(4, FS_DEPART_DRAIN, "lack about");
     expect_refusal(4, FS_DEPART_REMOVE, "lack about");
     world.nodes[4].drained = true; /* by a program that does not ask */
-    pause_for(30 * SECOND);
+    pause_for(30 * NS_PER_S);
     EXPECT(is_in_target(4));
     power_off(4);
-    pause_for(200 * SECOND);
+    pause_for(200 * NS_PER_S);
     EXPECT(is_in_target(4));
     OK(write_file(on(1), "late", 0, pattern(1, FILE_BYTES)));
     expect_files(count);

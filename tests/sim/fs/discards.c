@@ -69,7 +69,7 @@ static void cut_each_flush_of_the_checkpoint(void)
 {
     for (uint32_t flush = 1; flush <= 3; flush++) {
         write_and_remove(2 * MIB);
-        pause_for(2 * SECOND);
+        pause_for(2 * NS_PER_S);
         disk->flushes_until_cut = flush;
         await_discards();
         EXPECT(!on(1));
@@ -106,7 +106,7 @@ static void break_while_idle(void)
     pause_for(5 * MINUTE + below(MINUTE));
     EXPECT(on(1)->drives->replica.store->format);
     disk->broken = true;
-    pause_for(MINUTE + SECOND); /* with the retries */
+    pause_for(MINUTE + NS_PER_S); /* with the retries */
     EXPECT(!on(1)->drives->replica.store->format);
 }
 

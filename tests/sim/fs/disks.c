@@ -51,13 +51,13 @@ static err_t check_transfer(struct disk *disk, uint64_t offset, size_t bytes, bo
     disk->transfers++;
     disk->most_bytes_in_flight = larger(disk->most_bytes_in_flight, disk->bytes_in_flight += bytes);
     disk->most_in_flight = (uint32_t)larger(disk->most_in_flight, ++disk->in_flight);
-    pause_for(disk->transfer_time + below(MILLISECOND / 4));
+    pause_for(disk->transfer_time + below(NS_PER_MS / 4));
     if (disk->has_stragglers && bytes >= CHUNK_BYTES && !below(4))
-        pause_for(below(300 * MILLISECOND));
+        pause_for(below(300 * NS_PER_MS));
     disk->in_flight--;
     disk->bytes_in_flight -= bytes;
     while (disk->stalled)
-        pause_for(SECOND);
+        pause_for(NS_PER_S);
     if (disk->broken || (disk->error_percent && below(100) < disk->error_percent))
         return E_IO;
     if (!writes && disk->failing_reads) {
@@ -134,9 +134,9 @@ err_t host_disk_discard(struct fs *fs, uint32_t drive, uint64_t offset, uint64_t
     EXPECT((offset | bytes) % BLOCK_BYTES == 0 && bytes <= DISK_DISCARD_BYTES && offset + bytes <= disk->bytes);
     disk->discards++;
     spoil(disk, offset, bytes);
-    pause_for(disk->transfer_time + 2 * MILLISECOND);
+    pause_for(disk->transfer_time + 2 * NS_PER_MS);
     while (disk->stalled)
-        pause_for(SECOND);
+        pause_for(NS_PER_S);
     spoil(disk, offset, bytes);
     disk->discarded_bytes += bytes;
     return disk->broken ? E_IO : disk->discard_error;
@@ -159,7 +159,7 @@ err_t host_disk_flush(struct fs *fs, uint32_t drive)
     struct disk *disk = disk_in(machine_of(fs->node), drive);
     if (disk->flushes_until_cut && --disk->flushes_until_cut == 0)
         cut_power_soon(machine_of(fs->node));
-    pause_for(MILLISECOND + below(19 * MILLISECOND));
+    pause_for(NS_PER_MS + below(19 * NS_PER_MS));
     world.flushes++;
     disk->flushes++;
     if (!disk->broken)
@@ -220,7 +220,7 @@ void damage_block(uint32_t node, uint64_t block, enum sector_fault fault)
     struct disk *disk = &world.nodes[node].disk;
     struct bad_block bad = {block * BLOCK_BYTES, fault};
     if (world.trace)
-        printf("%9.3f node %u: fault %u in block %lu\n", (double)host_now() / SECOND, node, fault, block);
+        printf("%9.3f node %u: fault %u in block %lu\n", (double)host_now() / NS_PER_S, node, fault, block);
     if (fault == SECTOR_FLIPPED) {
         uint64_t at = bad.offset + below(below(2) ? 64 : BLOCK_BYTES); /* most structures are short */
         uint8_t bit = (uint8_t)(1u << below(8));

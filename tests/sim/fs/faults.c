@@ -169,7 +169,7 @@ static void count_under_lock(struct fs *fs)
     else
         err = lock_range(&o, FILE_LOCK_EXCLUSIVE, 0, 7);
     if (!err && !opener_read(&o, 0, &count, sizeof count, &bytes)) {
-        pause_for(below(SECOND));
+        pause_for(below(NS_PER_S));
         count++;
         if (!opener_write(&o, 0, SLICE_OF(count), NO_ORIGIN) && !opener_sync(&o)) {
             EXPECT(!counted[count]);
@@ -182,7 +182,7 @@ static void count_under_lock(struct fs *fs)
 
 static void register_client(struct fs *fs)
 {
-    for (; !stopping; pause_for(below(SECOND)))
+    for (; !stopping; pause_for(below(NS_PER_S)))
         if (!volume_open(fs))
             use_register(fs);
     clients[machine_of(fs->node)]--;
@@ -192,21 +192,21 @@ static void file_client(struct fs *fs)
 {
     static void (*const actions[])(struct fs *) = {overwrite_shared,   read_shared, append_record,
                                                    create_exclusively, move_token,  count_under_lock};
-    for (; !stopping; pause_for(below(SECOND)))
+    for (; !stopping; pause_for(below(NS_PER_S)))
         actions[below(sizeof actions / sizeof *actions)](fs);
     clients[machine_of(fs->node)]--;
 }
 
 static void snapshot_client(struct fs *fs)
 {
-    for (; !stopping; pause_for(below(SECOND / 2)))
+    for (; !stopping; pause_for(below(NS_PER_S / 2)))
         snapshot_client_step(fs);
     clients[machine_of(fs->node)]--;
 }
 
 static void quota_client(struct fs *fs)
 {
-    for (; !stopping; pause_for(below(SECOND)))
+    for (; !stopping; pause_for(below(NS_PER_S)))
         quota_client_step(fs);
     clients[machine_of(fs->node)]--;
 }
@@ -318,7 +318,7 @@ static void inject_lasting_fault(uint32_t node)
     }
     for (int i = 0; ordeal == RESHAPING && i < 4; i++) {
         world.nodes[1 + below(world.count)].drained ^= true;
-        pause_for(below(4 * SECOND));
+        pause_for(below(4 * NS_PER_S));
     }
 }
 
@@ -349,7 +349,7 @@ static void inject_fault(void)
         drained_node = node;
         spawn(on(1), drain_task);
     } else if (kind >= 18) {
-        pause_node(node, below(8 * SECOND));
+        pause_node(node, below(8 * NS_PER_S));
     } else if (kind <= 5) {
         world.nodes[node].drained ^= true;
     } else if (kind == 6) {
@@ -451,14 +451,14 @@ void scenario_faults(void)
     for (uint32_t node = 1; node <= world.count; node++)
         start_clients(node);
     for (int i = 0; i < 24; i++) {
-        pause_for(below(6 * SECOND));
+        pause_for(below(6 * NS_PER_S));
         inject_fault();
     }
     restore_everything();
     stopping = true;
     for (uint32_t node = 1; node <= world.count; node++)
         while (clients[node])
-            pause_for(SECOND);
+            pause_for(NS_PER_S);
     if (takes_snapshots && ordeal == NEARLY_FULL) /* repair needs their space */
         snapshot_clients_check();
     if (ordeal == NEARLY_FULL)

@@ -19,12 +19,12 @@ void scenario_fencing(void)
     isolate(1, true);
     uint64_t started = host_now();
     EXPECT_ERROR(path_describe(on(1), "file", &attributes), E_IO);
-    EXPECT(host_now() - started < 31 * SECOND);
+    EXPECT(host_now() - started < 31 * NS_PER_S);
     OK(lock_range(&b, FILE_LOCK_EXCLUSIVE, 0, 99));
     OK(opener_write(&b, 0, fresh, NO_ORIGIN));
     OK(lock_range(&b, FILE_UNLOCKED, 0, UINT64_MAX));
     isolate(1, false);
-    pause_for(SECOND); /* it learns that its lease has ended, so only the lock stands in the way */
+    pause_for(NS_PER_S); /* it learns that its lease has ended, so only the lock stands in the way */
     OK(opener_write(&a, 0, stale, NO_ORIGIN));
     EXPECT_ERROR(opener_sync(&a), E_STALE_FENCE);
     expect_file(on(3), "file", fresh);
@@ -38,7 +38,7 @@ void scenario_fencing(void)
 
     OK(opener_write(&a, 0, stale, NO_ORIGIN)); /* a task's last write, before the task restarts on another node */
     isolate(1, true);
-    pause_for(5 * SECOND);
+    pause_for(5 * NS_PER_S);
     OK(write_file(on(2), "file", 0, fresh));
     isolate(1, false);
     EXPECT_ERROR(opener_sync(&a), E_IO);
@@ -93,7 +93,7 @@ void scenario_locks(void)
 static void depose(void)
 {
     world.nodes[1].unaware = false;
-    pause_for(SECOND);
+    pause_for(NS_PER_S);
     OK(write_file(on(1), "file", 0, pattern(2, 100))); /* it is now the last writer, and its lease is confirmed */
     await_health(on(1));
     OK(write_file(on(1), "file", 0, pattern(2, 100)));
@@ -108,7 +108,7 @@ static void write_without_lock(struct opener *o, struct slice data)
     world.has_full_lock_table = true;
     revoke_lease(1);
     while (!on(1)->lease->unavailable)
-        pause_for(SECOND);
+        pause_for(NS_PER_S);
     OK(write_file(on(1), "file", 0, pattern(2, 100)));
     OK(opener_open(on(1), "file", OPEN_WRITE, 0, NO_FENCE, o));
     OK(opener_write(o, 0, data, NO_ORIGIN));
@@ -118,7 +118,7 @@ static void free_lock_table(void)
 {
     world.has_full_lock_table = false;
     while (!on(1)->lease->grant.fence)
-        pause_for(SECOND);
+        pause_for(NS_PER_S);
 }
 
 static void succeed_with_full_lock_table(void)

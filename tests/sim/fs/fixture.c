@@ -101,7 +101,7 @@ void fixture_check(void)
         expect_file(on(1), "long tail", sample(15500));
     }
     OK(volume_open(on(1)));
-    pause_for(10 * SECOND);
+    pause_for(10 * NS_PER_S);
     EXPECT(on(1)->drives[0].replica.store->format->version == (world.level < LEVEL_STORE_FORMAT2 ? 1 : 2));
     EXPECT(list_names(on(1), "split", &names) == SPLIT_FILES + 1);
     for (uint32_t i = 0; i < SPLIT_FILES; i++)

@@ -104,7 +104,7 @@ void await_health(struct fs *fs)
     for (int polls = 0, healthy = 0; healthy < 2; polls++) {
         if (polls == 200)
             fail("the file system does not become healthy");
-        pause_for(3 * SECOND);
+        pause_for(3 * NS_PER_S);
         healthy = status_of(fs, &sum).health == FS_HEALTHY && !sum.activity ? healthy + 1 : 0;
     }
 }

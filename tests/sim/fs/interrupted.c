@@ -53,7 +53,7 @@ static uint64_t leave_entry_alone(uint32_t number)
     world.nodes[1].disk.broken = true;
     spawn(on(1), create_task);
     while (!world.lost_object)
-        pause_for(SECOND / 10);
+        pause_for(NS_PER_S / 10);
     pause_for(2 * RPC_PATIENCE);
     restart_node_1();
     world.nodes[1].disk.broken = false;
@@ -80,7 +80,7 @@ static void delete_under_a_slow_reader(void)
     OK(inode_read(on(2), ROOT_INODE, &stale_shard));
     OK(path_remove(on(1), "brief", false));
     reaper_flush(on(1));
-    pause_for(2 * SECOND);
+    pause_for(2 * NS_PER_S);
     OK(view_run(on(2), complete_from_stale_shard, NULL));
     EXPECT_ERROR(inode_read(on(3), birth_inode(&stale_shard), &inode), E_GONE);
 }
@@ -181,7 +181,7 @@ static void rename_beside_release_2(void)
         next_record = on(1)->transactions->spare ? on(1)->transactions->spare->id : on(1)->ids->next;
         spawn(on(2), recover_as_release_2);
         rename_task(on(1));
-        pause_for(SECOND / 8);
+        pause_for(NS_PER_S / 8);
         EXPECT(acknowledged);
         OK(path_describe(on(3), numbered("to", moved).text, &attributes));
     }
@@ -201,19 +201,19 @@ void scenario_interrupted_renames(void)
         OK(write_file(on(1), numbered("from", moved).text, 0, pattern(moved, 100)));
         acknowledged = false;
         spawn(on(1), rename_task);
-        pause_for(below(below(2) ? 80 * MILLISECOND : SECOND));
+        pause_for(below(below(2) ? 80 * NS_PER_MS : NS_PER_S));
         if (below(2))
             restart_node_1();
         else
-            pause_for(SECOND / 4);
+            pause_for(NS_PER_S / 4);
         if (below(2))
             OK(sweep_everywhere(on(2), FS_REPAIR));
-        pause_for(below(2) ? 0 : 4 * SECOND);
+        pause_for(below(2) ? 0 : 4 * NS_PER_S);
         bool was_acknowledged = acknowledged;
         bool is_old = path_describe(on(2), numbered("from", moved).text, &old) == E_OK;
         bool is_new = path_describe(on(3), numbered("to", moved).text, &new) == E_OK;
         EXPECT(was_acknowledged ? is_new && !is_old : is_old || is_new);
-        pause_for(3 * SECOND);
+        pause_for(3 * NS_PER_S);
         EXPECT(!path_describe(on(2), numbered("from", moved).text, &old) !=
                !path_describe(on(3), numbered("to", moved).text, &new));
     }

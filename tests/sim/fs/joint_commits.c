@@ -50,7 +50,7 @@ static void begin_case(uint32_t flags)
     world.nodes[1].unaware = world.nodes[2].unaware = false;
     delays = (struct delays){0};
     path_remove(on(1), "file", false);
-    pause_for(SECOND);
+    pause_for(NS_PER_S);
     for (uint32_t node = 1; node <= NODES; node++)
         OK(opener_open(on(node), "file", OPEN_READ | OPEN_WRITE | OPEN_CREATE | flags, 0644, NO_FENCE, &openers[node]));
     await_health(on(1));
@@ -95,13 +95,13 @@ static void start_offer(uint32_t node, uint32_t expected, uint64_t offset, struc
 static void await_syncs(void)
 {
     while (syncs_running)
-        pause_for(MILLISECOND);
+        pause_for(NS_PER_MS);
 }
 
 static void await_offer(void)
 {
     while (!offers_sent)
-        pause_for(MILLISECOND);
+        pause_for(NS_PER_MS);
 }
 
 static void append_once(struct delays wanted)
@@ -117,7 +117,7 @@ static void append_once(struct delays wanted)
 static void late_offer_undoes_nothing(void)
 {
     begin_case(0);
-    delays.offer = RPC_PATIENCE + 3 * SECOND;
+    delays.offer = RPC_PATIENCE + 3 * NS_PER_S;
     start_offer(2, 2, 0, text("older"), NO_ORIGIN);
     await_syncs();
     OK(results[2]);
@@ -229,11 +229,11 @@ static void offers_overlap(void)
     array_add(&expected, slice_from(lower, upper.bytes));
     begin_case(0);
     const uint64_t chunks = count_chunks();
-    delays.puts = 2 * SECOND;
+    delays.puts = 2 * NS_PER_S;
     start_offer(2, 2, 0, lower, NO_ORIGIN);
     await_offer();
     start_offer(3, 2, 0, upper, NO_ORIGIN);
-    pause_for(SECOND);
+    pause_for(NS_PER_S);
     delays = (struct delays){0};
     OK(path_link(on(1), "file", "second name"));
     await_syncs();
@@ -292,10 +292,10 @@ void scenario_joint_commits(void)
     append_once((struct delays){0});
     append_once((struct delays){.offer = DEADLINE_NEVER});
     append_once((struct delays){.verdict = DEADLINE_NEVER});
-    append_once((struct delays){.offer = RPC_PATIENCE + SECOND / 10, .swaps = SECOND});
+    append_once((struct delays){.offer = RPC_PATIENCE + NS_PER_S / 10, .swaps = NS_PER_S});
     late_offer_undoes_nothing();
-    new_epoch_fences_offer((struct delays){.offer = 2 * SECOND});
-    new_epoch_fences_offer((struct delays){.puts = 2 * SECOND});
+    new_epoch_fences_offer((struct delays){.offer = 2 * NS_PER_S});
+    new_epoch_fences_offer((struct delays){.puts = 2 * NS_PER_S});
     successor_fences_offer();
     successor_fences_combiner();
     tokens_fence_offers();

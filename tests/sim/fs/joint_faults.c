@@ -68,7 +68,7 @@ static void write_until_failure(struct fs *fs, uint32_t writer)
     for (uint64_t left = below(40); left && !is_ending; left--) {
         if ((appends ? append_record(&o) : rewrite_part(&o, writer)) != E_OK)
             break;
-        pause_for(below(below(4) ? MILLISECOND : 2 * SECOND));
+        pause_for(below(below(4) ? NS_PER_MS : 2 * NS_PER_S));
     }
     opener_close(&o);
 }
@@ -82,7 +82,7 @@ static void writer_task(struct fs *fs)
     while (!is_ending) {
         if (fs->roster)
             write_until_failure(fs, writer);
-        pause_for(below(SECOND / 10));
+        pause_for(below(NS_PER_S / 10));
     }
     writers[writer].server = NULL;
 }
@@ -107,7 +107,7 @@ static void cause_fault(void)
 {
     enum { REBOOT, PAUSE, ISOLATION, LOSSES, EPOCH, COLLECTION, KINDS };
     const uint32_t victim = pick_victim();
-    const uint64_t duration = below(7 * SECOND);
+    const uint64_t duration = below(7 * NS_PER_S);
     switch (below(KINDS)) {
     case REBOOT:
         power_off(victim);
@@ -182,14 +182,14 @@ void scenario_joint_faults(void)
     for (uint32_t node = 1; node <= world.count; node++)
         start_writers(node);
     for (uint32_t i = 0; i < FAULTS; i++) {
-        pause_for(SECOND + below(3 * SECOND));
+        pause_for(NS_PER_S + below(3 * NS_PER_S));
         cause_fault();
     }
-    pause_for(SECOND);
+    pause_for(NS_PER_S);
     is_ending = true;
     for (uint32_t writer = 0; writer < WRITERS; writer++)
         while (writers[writer].server)
-            pause_for(SECOND);
+            pause_for(NS_PER_S);
     await_health(on(1));
     check_log();
     check_parts();

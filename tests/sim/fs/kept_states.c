@@ -28,7 +28,7 @@ static err_t begin_case(void)
     const err_t err = kept_state_begin(holder.file, &kept);
     mutex_unlock(&holder.file->mutex);
     OK(opener_close(&holder));
-    pause_for(SECOND);
+    pause_for(NS_PER_S);
     EXPECT(!kept_state_is_recalled(&kept));
     return err;
 }
@@ -156,7 +156,7 @@ static void check_yield(void)
         OK(kept_state_yield(&kept, &(struct kept_state_holder){0, BYTES, false, save_block, copy}));
         EXPECT(!kept_state_is_recalled(&kept));
         write_at(0, CHUNK_BYTES);
-        pause_for(SECOND);
+        pause_for(NS_PER_S);
     }
     EXPECT(stored_chunks() < before + 30);
     restart_around(NULL, 0);

@@ -2,9 +2,9 @@
  * directory. No call of a healthy node fails, or waits for longer than the lease and three seconds. */
 #include "sim.h"
 
-#define LEASE        (5 * SECOND) /* the default */
-#define LONGEST_WAIT (LEASE + 3 * SECOND)
-#define FAULT_TIME   (40 * SECOND)
+#define LEASE        (5 * NS_PER_S) /* the default */
+#define LONGEST_WAIT (LEASE + 3 * NS_PER_S)
+#define FAULT_TIME   (40 * NS_PER_S)
 
 enum fault { SLOW, LOSSY, STALLED, PAUSED, CUT_OFF, FAULTS };
 
@@ -19,12 +19,12 @@ static void end_call(struct fs *fs, err_t err, const char *call)
     const uint64_t taken = true_now() - began_at[node];
     if (node != laggard && (err || taken > LONGEST_WAIT))
         fail("%s gives error %u on node %u after %llu ms, beside fault %u of node %u", call, err, fs->node,
-             taken / MILLISECOND, fault, number_of(laggard));
+             taken / NS_PER_MS, fault, number_of(laggard));
     if (node != laggard)
         longest = larger(longest, taken);
     else if (!err && is_lagging)
         laggard_calls++;
-    pause_for(below(SECOND / 5));
+    pause_for(below(NS_PER_S / 5));
     began_at[node] = true_now();
 }
 
@@ -59,7 +59,7 @@ static void run_fault(void)
 {
     struct node *node = &world.nodes[laggard];
     if (fault == SLOW)
-        spoil_links((struct sim_link){.delay = 200 * MILLISECOND});
+        spoil_links((struct sim_link){.delay = 200 * NS_PER_MS});
     else if (fault == LOSSY)
         spoil_links((struct sim_link){.loss_percent = 30});
     else if (fault == CUT_OFF)
@@ -88,7 +88,7 @@ void scenario_laggards(void)
         running++;
         spawn(on(node), program_task);
     }
-    pause_for(SECOND + below(2 * SECOND));
+    pause_for(NS_PER_S + below(2 * NS_PER_S));
     is_lagging = true;
     run_fault();
     is_lagging = false;
@@ -96,7 +96,7 @@ void scenario_laggards(void)
     spoil_links((struct sim_link){0});
     world.nodes[laggard].disk.stalled = world.nodes[laggard].lacks_raft = false;
     while (running)
-        pause_for(SECOND);
+        pause_for(NS_PER_S);
     host_log(on(1), "beside fault %u, the longest call took %llu ms, and the laggard made %u", fault,
-             longest / MILLISECOND, laggard_calls);
+             longest / NS_PER_MS, laggard_calls);
 }

@@ -153,7 +153,7 @@ static void expect_scattered_reads_at_once(struct disk *disk)
     disk->most_in_flight = 0;
     for (uint64_t id = first; id < first + count; id += 2)
         EXPECT(chunk_prefetch(on(1), id));
-    pause_for(SECOND);
+    pause_for(NS_PER_S);
     EXPECT(disk->most_in_flight >= 7);
 }
 
@@ -198,7 +198,7 @@ static void expect_few_bytes_before_a_flush(struct disk *disk)
 {
     const struct sweep s = sweep_begin(on(1)->drives);
     struct rpc_header put = {.op = RPC_PUT, .err = IN_BACKGROUND, .epoch = s.epoch, .store = s.store};
-    disk->transfer_time = 100 * MILLISECOND;
+    disk->transfer_time = 100 * NS_PER_MS;
     for (uint32_t i = 0; i < 160; i++) {
         OK(fs_reserve_ids(on(1)));
         put.object = fs_take_ids(on(1), 1);
@@ -265,7 +265,7 @@ static const struct disk *replace_third_disk(void)
 static void await_repaired(uint32_t node, uint64_t count)
 {
     while (on(node)->drives[0].sweep.progress.repaired < count)
-        pause_for(MILLISECOND);
+        pause_for(NS_PER_MS);
 }
 
 static uint64_t chunks_on(uint32_t node)
@@ -293,7 +293,7 @@ void scenario_cut_repair(void)
     power_off(1);
     power_off(2);
     reboot(3);
-    pause_for(5 * SECOND);
+    pause_for(5 * NS_PER_S);
     EXPECT(chunks_on(3) >= 15);
     power_on(1);
     power_on(2);
@@ -310,14 +310,14 @@ void scenario_long_absence(void)
     OK(write_file(on(1), "missed", 0, pattern(2, MIB)));
     pause_for(60 * MINUTE);
     sweep_request(on(1), SWEEP_CATCH_UP);
-    pause_for(30 * SECOND);
+    pause_for(30 * NS_PER_S);
     EXPECT(progress->incomplete);
     progress->incomplete = 0;
     pause_for(2 * MINUTE);
     EXPECT(progress->incomplete);
     sweep_request(on(1), SWEEP_AUDIT);
     while (!progress->visited)
-        pause_for(MILLISECOND);
+        pause_for(NS_PER_MS);
     struct buffer *report = report_make(store_of(1), false, TRAILER_DISK);
     const struct fs_store_row shown = ((const struct report *)report->data)->row;
     EXPECT(shown.activity == FS_REPAIR && shown.visited == 0); /* the audit's progress is not the repair's */
@@ -362,12 +362,12 @@ static uint64_t mib_read_after_days_off(uint64_t days)
 static void expect_scrub_to_show_until_its_end(uint64_t bytes)
 {
     struct disk *disk = count_anew(3);
-    disk->transfer_time = 50 * MILLISECOND;
+    disk->transfer_time = 50 * NS_PER_MS;
     store_of(3)->avoids_io_pool_until = DEADLINE_NEVER;
     OK(sweep_everywhere(on(1), FS_SCRUB));
-    pause_for(SECOND);
+    pause_for(NS_PER_S);
     power_off(2);
-    for (bool is_scrubbing = true; is_scrubbing; pause_for(SECOND / 2))
+    for (bool is_scrubbing = true; is_scrubbing; pause_for(NS_PER_S / 2))
         OK(audit_find_scrub(on(1), &is_scrubbing));
     EXPECT(disk->read_bytes >= bytes);
     power_on(2);
@@ -383,15 +383,15 @@ void scenario_long_scrub(void)
     EXPECT(mib_read_after_days_off(4) >= FILE_MIB);
     EXPECT(mib_read_after_days_off(4) < FILE_MIB / 4);
     struct disk *disk = count_anew(3);
-    disk->transfer_time = 50 * MILLISECOND;
+    disk->transfer_time = 50 * NS_PER_MS;
     store_of(3)->avoids_io_pool_until = DEADLINE_NEVER;
     OK(sweep_everywhere(on(1), FS_SCRUB));
     while (disk->read_bytes < FILE_MIB * MIB * 2 / 3)
-        pause_for(SECOND);
+        pause_for(NS_PER_S);
     const struct fs_store_row row = on(3)->drives[0].sweep.progress;
     EXPECT(row.activity == FS_SCRUB && row.seconds_left > 5 && row.seconds_left < 40);
     OK(sweep_on_node(on(1), number_of(3), SWEEP_SCRUB));
-    pause_for(8 * SECOND);
+    pause_for(8 * NS_PER_S);
     EXPECT(on(3)->drives[0].sweep.progress.visited >= row.visited);
     const uint64_t before = disk->read_bytes / MIB, rest = mib_read_after_days_off(0);
     EXPECT(before < FILE_MIB && before + rest >= FILE_MIB && rest < FILE_MIB / 2);

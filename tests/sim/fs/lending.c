@@ -13,7 +13,7 @@
 #define BOB     (OWNER_ACCOUNT_FIRST + 1)
 #define TEAM    GROUP_ID_FIRST
 #define CROWD   100u /* entries below one directory, which are more than one change removes */
-#define QUICK   (SECOND / 4)
+#define QUICK   (NS_PER_S / 4)
 #define FILE_AT "top/middle/file"
 
 static uint64_t delays[UINT8_MAX + 1]; /* by operation, of messages to and from the reader */
@@ -60,7 +60,7 @@ static void warm(uint32_t user, const char *path)
     for (uint32_t tries = 0; !is_lent(user, path); tries++) {
         if (tries == 10)
             fail("%s is not lent to user %u", path, user);
-        pause_for(20 * MILLISECOND);
+        pause_for(20 * NS_PER_MS);
     }
 }
 
@@ -100,7 +100,7 @@ static void begin_case(void)
     isolate(READER, false);
     pause_for(4 * LEASE_GRANTED); /* a holder that was slow has rested */
     await_health(on(READER));
-    pause_for(SECOND - host_clocks(on(READER)).monotonic % SECOND);
+    pause_for(NS_PER_S - host_clocks(on(READER)).monotonic % NS_PER_S);
     (void)expect_read();
     EXPECT(expect_read());
     warm(ALICE, FILE_AT);
@@ -179,7 +179,7 @@ static void check_renewal_after_lost_recall(void)
     spawn(on(WRITER), rewrite_task);
     for (uint32_t i = 0; generation == before; i++) {
         (void)size_of(member(i % CROWD).text);
-        pause_for(50 * MILLISECOND);
+        pause_for(50 * NS_PER_MS);
     }
     expect_current();
 }
@@ -187,7 +187,7 @@ static void check_renewal_after_lost_recall(void)
 static void check_pause(void)
 {
     begin_case();
-    pause_node(READER, LEASE_GRANTED + SECOND);
+    pause_node(READER, LEASE_GRANTED + NS_PER_S);
     rewrite(WRITER);
     pause_for(world.nodes[READER].resumes_at - host_now());
     expect_current();
@@ -278,7 +278,7 @@ static void check_idle_time(void)
 {
     begin_case();
     warm_crowd();
-    pause_for(60 * SECOND);
+    pause_for(60 * NS_PER_S);
     warm(ALICE, FILE_AT);
     for (uint32_t i = 0; i < CROWD; i++)
         EXPECT(is_lent(ALICE, member(i).text));

@@ -1,8 +1,8 @@
 /* The simulated lock service. Waiters are not ordered. */
 #include "sim.h"
 
-#define LEASE_LENGTH (4 * SECOND)
-#define POLL         (20 * MILLISECOND)
+#define LEASE_LENGTH (4 * NS_PER_S)
+#define POLL         (20 * NS_PER_MS)
 
 struct holder {
     struct lock_name name;
@@ -140,7 +140,7 @@ err_t host_lock(struct fs *fs, struct lock_name name, bool shared, uint64_t dead
     array_add(&holders, SLICE_OF(holder));
     *machine_with(holder.fence) = machine_of(fs->node);
     *grant = (struct grant){.fence = holder.fence};
-    pause_for(below(5 * MILLISECOND));
+    pause_for(below(5 * NS_PER_MS));
     return E_OK;
 }
 
@@ -159,7 +159,7 @@ err_t host_lock_newest(struct fs *fs, struct lock_name name, uint64_t *fence)
     TRY(reach_raft(fs));
     const struct holder *holder = newest_holder(name);
     *fence = holder ? holder->fence : 0;
-    pause_for(below(5 * MILLISECOND));
+    pause_for(below(5 * NS_PER_MS));
     return E_OK;
 }
 

@@ -4,7 +4,7 @@
 
 #include <stdarg.h>
 
-#define ELECTION_TIME SECOND
+#define ELECTION_TIME NS_PER_S
 #define BUSY_MACHINES 10u
 
 struct mark {
@@ -58,7 +58,7 @@ void host_log_event(struct fs *fs, enum log_event event, enum log_severity sever
     if (!world.trace)
         return;
     va_start(arguments, format);
-    printf("%9.3f node %u: ", (double)true_now() / SECOND, fs->node);
+    printf("%9.3f node %u: ", (double)true_now() / NS_PER_S, fs->node);
     vprintf(format, arguments);
     putchar('\n');
     va_end(arguments);
@@ -112,7 +112,7 @@ static uint64_t delay_on(struct sim_link link)
     enum { RESENDS_MAX = 7 };
     uint64_t delay = link.delay;
     for (uint32_t resends = 0; link.loss_percent && resends < RESENDS_MAX && below(100) < link.loss_percent; resends++)
-        delay += 100 * MILLISECOND << resends;
+        delay += 100 * NS_PER_MS << resends;
     return delay;
 }
 
@@ -147,9 +147,9 @@ void host_send(struct fs *fs, struct envelope *envelope)
             rpc_peer_failed(fs, number_of(to));
         return;
     }
-    uint64_t arrives_at = true_now() + below(below(100) < world.delay_percent ? 400 * MILLISECOND : MILLISECOND);
+    uint64_t arrives_at = true_now() + below(below(100) < world.delay_percent ? 400 * NS_PER_MS : NS_PER_MS);
     if (world.keeps_order)
-        arrives_at = true_now() + MILLISECOND / 2;
+        arrives_at = true_now() + NS_PER_MS / 2;
     arrives_at += delay + delay_on(link) + larger(world.nodes[to].resumes_at, true_now()) - true_now();
     struct packet *packet = allocate(sizeof *packet);
     envelope->node = fs->node;
@@ -180,7 +180,7 @@ static void network_task(struct fs *unused)
 static void join_task(struct fs *fs)
 {
     while (!fs->roster && roster_refresh(fs) != E_NOT_FOUND)
-        pause_for(SECOND);
+        pause_for(NS_PER_S);
 }
 
 void power_on(uint32_t node)
@@ -283,7 +283,7 @@ static bool has_table(const struct fs *fs)
 
 err_t host_nodes(struct fs *fs, struct array *node_states)
 {
-    pause_for(below(MILLISECOND));
+    pause_for(below(NS_PER_MS));
     for (uint32_t node = 1; node <= world.count && has_table(fs); node++) {
         const struct sim_link link = link_between(node, machine_of(fs->node));
         const bool is_up = reaches(machine_of(fs->node), node) && !(link.is_cut && !link.is_quiet);
@@ -303,7 +303,7 @@ uint32_t host_node_count(struct fs *fs)
 
 err_t reach_raft(const struct fs *fs)
 {
-    pause_for(below(5 * MILLISECOND));
+    pause_for(below(5 * NS_PER_MS));
     const struct node *n = &world.nodes[machine_of(fs->node)];
     return n->isolated || n->lacks_raft ? E_UNKNOWN : E_OK;
 }

@@ -181,7 +181,7 @@ void fail(const char *format, ...)
 {
     va_list arguments;
     va_start(arguments, format);
-    fprintf(stderr, "seed %lu at %.3f s: ", seed, (double)true_now() / SECOND);
+    fprintf(stderr, "seed %lu at %.3f s: ", seed, (double)true_now() / NS_PER_S);
     vfprintf(stderr, format, arguments);
     fputc('\n', stderr);
     va_end(arguments);

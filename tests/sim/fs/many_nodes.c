@@ -8,7 +8,7 @@
 #define FILE_BYTES   (CHUNK_BYTES + 1000)
 #define PART_BYTES   1000u
 #define SPARES_ASKED 16u
-#define SETTLING     (20 * SECOND)
+#define SETTLING     (20 * NS_PER_S)
 
 static struct traffic {
     uint32_t messages, of_op[UINT8_MAX + 1];
@@ -81,7 +81,7 @@ static void run_on_every(uint32_t stride, uint32_t first, void (*task)(struct fs
     for (uint32_t node = first; node <= world.count; node += stride, running++)
         spawn(on(node), task);
     while (running)
-        pause_for(SECOND / 10);
+        pause_for(NS_PER_S / 10);
 }
 
 static void expect_own(uint32_t reader, uint32_t writer)
@@ -92,7 +92,7 @@ static void expect_own(uint32_t reader, uint32_t writer)
 static void reboot(uint32_t node, bool has_disk)
 {
     power_off(node);
-    pause_for(5 * SECOND);
+    pause_for(5 * NS_PER_S);
     world.nodes[node].disk.in_memory = !has_disk;
     power_on(node);
 }
@@ -110,7 +110,7 @@ static void client_reboots(uint32_t client)
     begin_counting();
     rpc_peer_failed(on(on(1)->roster->current.at[0].node), client); /* their connection breaks */
     reboot(client, false);
-    pause_for(SETTLING + 5 * SECOND);
+    pause_for(SETTLING + 5 * NS_PER_S);
     print_traffic("30 s with a client's reboot");
     EXPECT(!traffic.of_op[RPC_SWEEP] && on(1)->roster->epoch == epoch);
     EXPECT(clients_reached() <= (world.count > ROSTER_HOSTS_MAX ? SPARES_ASKED : 0) + 2);
@@ -202,7 +202,7 @@ static void files_are_deleted(void)
     begin_counting();
     const uint64_t began_at = host_now();
     run_on_every(world.count / DELETERS, 3, remove_own);
-    pause_for(2 * SECOND);
+    pause_for(2 * NS_PER_S);
     print_traffic("100 deletions on 100 nodes");
     EXPECT(most(traffic.questions) <= (host_now() - began_at) / POLL_INTERVAL);
     pause_for(SETTLING);
@@ -222,7 +222,7 @@ static void run_on_all(const char *cause, void (*task)(struct fs *))
     const uint64_t began_at = host_now();
     begin_counting();
     run_on_every(1, 1, task);
-    printf("%.1f simulated seconds for ", (double)(host_now() - began_at) / SECOND);
+    printf("%.1f simulated seconds for ", (double)(host_now() - began_at) / NS_PER_S);
     print_traffic(cause);
 }
 
@@ -295,7 +295,7 @@ void scenario_thousand_nodes(void)
     await_health(on(1));
     pause_for(15 * SETTLING); /* until the manager has asked each node once */
     begin_counting();
-    pause_for(30 * SECOND);
+    pause_for(30 * NS_PER_S);
     print_traffic("30 idle seconds");
     client_reboots(998);
     files_are_deleted();

@@ -20,7 +20,7 @@ static void fail_waiters_first(uint64_t wait, bool fails)
     mutex_lock(&contended);
     spawn(NULL, waiter_task);
     while (!contended.waiters)
-        pause_for(MILLISECOND);
+        pause_for(NS_PER_MS);
     pause_for(wait);
     mutex_fail(&contended);
     mutex_unlock(&contended);
@@ -45,8 +45,8 @@ static void remember_writers_of_two_roles(bool is_applied)
 
 void scenario_many_rivals(void)
 {
-    fail_waiters_first(2 * SECOND, true);
-    fail_waiters_first(MILLISECOND, false);
+    fail_waiters_first(2 * NS_PER_S, true);
+    fail_waiters_first(NS_PER_MS, false);
     remember_writers_of_two_roles(true);
     remember_writers_of_two_roles(false);
 }

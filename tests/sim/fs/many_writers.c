@@ -58,14 +58,14 @@ static uint64_t flushes_for(uint32_t ranks, uint64_t bytes, uint64_t time)
     const uint64_t before = world.nodes[2].disk.flushes;
     for (; running < ranks; running++)
         host_spawn(on(1), write_and_close, &openers[running]);
-    for (; running; pause_for(MILLISECOND))
+    for (; running; pause_for(NS_PER_MS))
         fullest_inbox = larger(fullest_inbox, on(2)->drives->replica.inbox.bytes);
     const uint64_t flushes = world.nodes[2].disk.flushes - before;
     for (uint32_t i = 0; i < ranks; i++) {
         expect_file(on(3), name_of(OWNER_ADMIN, i).text, (struct slice){contents.at, bytes_each});
         OK(path_remove(on(1), name_of(OWNER_ADMIN, i).text, false));
     }
-    pause_for(5 * SECOND);
+    pause_for(5 * NS_PER_S);
     host_log(on(1), "%u writers took %lu flushes", ranks, flushes);
     return flushes;
 }
@@ -78,9 +78,9 @@ static void set_transfer_time(uint64_t time)
 
 static void expect_shared_flushes(void)
 {
-    const uint64_t one = flushes_for(1, 32 * MIB, MILLISECOND / 2);
+    const uint64_t one = flushes_for(1, 32 * MIB, NS_PER_MS / 2);
     EXPECT(one <= 64);
-    EXPECT(flushes_for(RANKS, 32 * MIB, MILLISECOND / 2) <= 3 * one);
+    EXPECT(flushes_for(RANKS, 32 * MIB, NS_PER_MS / 2) <= 3 * one);
 }
 
 static void expect_bounded_queues(void)
@@ -94,11 +94,11 @@ static void expect_bounded_queues(void)
 static void expect_timely_write_back(void)
 {
     open_as(OWNER_ADMIN, 0, FILES);
-    set_transfer_time(20 * MILLISECOND);
+    set_transfer_time(20 * NS_PER_MS);
     for (uint32_t i = 0; i < FILES; i++)
         OK(opener_write(&openers[i], 0, pattern(i, 8), NO_ORIGIN));
     mutex_lock(&openers[0].file->mutex);
-    pause_for(5 * SECOND);
+    pause_for(5 * NS_PER_S);
     for (uint32_t i = 1; i < FILES; i++)
         EXPECT(!openers[i].file->commit_at);
     mutex_unlock(&openers[0].file->mutex);
@@ -110,12 +110,12 @@ static void expect_timely_write_back(void)
 
 static void read_all_over(struct fs *fs, void *opener)
 {
-    const uint64_t until = host_now() + 5 * SECOND;
+    const uint64_t until = host_now() + 5 * NS_PER_S;
     while (host_now() < until) {
         uint8_t byte;
         uint32_t count;
         OK(opener_read(opener, below(contents.bytes), &byte, 1, &count));
-        pause_for(MILLISECOND / 10);
+        pause_for(NS_PER_MS / 10);
     }
     running--;
 }
@@ -131,13 +131,13 @@ static void expect_write_back_beside_readers(void)
     o.flags |= OPEN_DIRECT;
     OK(opener_open(on(1), "read", OPEN_WRITE, 0, NO_FENCE, &openers[0]));
     OK(opener_write(&openers[0], 0, pattern(2, 8), NO_ORIGIN));
-    set_transfer_time(20 * MILLISECOND);
+    set_transfer_time(20 * NS_PER_MS);
     for (; running < 4; running++)
         host_spawn(on(1), read_all_over, &o);
-    pause_for(4 * SECOND);
+    pause_for(4 * NS_PER_S);
     EXPECT(!o.file->commit_at);
     while (running)
-        pause_for(MILLISECOND);
+        pause_for(NS_PER_MS);
     set_transfer_time(0);
     OK(opener_close(&o));
     close_all(1);

@@ -207,7 +207,7 @@ static err_t touch(const struct mapper *m, uint64_t offset, enum page_state need
             return E_OK;
         EXPECT(faults < FAULTS_MAX);
         TRY(has_server(m) ? mapping_fault(m->pages->file, offset - offset % PAGE_BYTES, needed == PINNED) : E_GONE);
-        pause_for(below(MILLISECOND / 10));
+        pause_for(below(NS_PER_MS / 10));
     }
     return E_RANGE;
 }

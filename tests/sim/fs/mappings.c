@@ -34,7 +34,7 @@ static void remove_all(void)
         OK(map_unmap(&view));
         OK(opener_close(&file));
     }
-    pause_for(3 * SECOND);
+    pause_for(3 * NS_PER_S);
     EXPECT(!on(1)->mappings->count && !on(1)->files->pinned_blocks && !on(1)->space->reserving_files);
     expect_no_garbage(on(1), 0);
 }
@@ -127,9 +127,9 @@ static void mix_stores_and_writes(void)
             is_syncing = true;
             spawn(on(1), sync_once);
         }
-        pause_for(below(below(20) ? 5 * MILLISECOND : 8 * SECOND));
+        pause_for(below(below(20) ? 5 * NS_PER_MS : 8 * NS_PER_S));
     }
-    pause_for(10 * SECOND);
+    pause_for(10 * NS_PER_S);
     expect_file(on(2), "file", (struct slice){model, size});
     remove_all();
 }
@@ -141,7 +141,7 @@ static uint64_t delay_the_commit(uint32_t from, const struct envelope *envelope)
         permit_call = envelope->header.call;
     if (envelope->header.op == RPC_REPLY && envelope->header.call == permit_call)
         return 0;
-    return from == 1 && file.file->counts.changed ? SECOND : 0;
+    return from == 1 && file.file->counts.changed ? NS_PER_S : 0;
 }
 
 /* The bytes of a page that did not change keep what another node writes during the commit. */
@@ -154,12 +154,12 @@ static void store_around_a_racing_write(void)
     is_syncing = true;
     spawn(on(1), sync_once);
     while (!file.file->counts.changed)
-        pause_for(MILLISECOND);
+        pause_for(NS_PER_MS);
     OK(opener_write(&other, 1, TEXT("w"), NO_ORIGIN));
     OK(opener_close(&other));
     world.delay_of = NULL;
     while (is_syncing)
-        pause_for(SECOND);
+        pause_for(NS_PER_S);
     expect_file(on(3), "file", TEXT("sws"));
     expect_view(TEXT("sws"));
     remove_all();
@@ -178,7 +178,7 @@ static void count_under_locks(void)
         OK(map_store(&view, 0, SLICE_OF(count)));
         OK(is_flock ? lock_whole(&file, FILE_UNLOCKED, LOCK_TRY) : lock_range(&file, FILE_UNLOCKED, 9, 9));
         expect_file(on(2), "file", SLICE_OF(count));
-        pause_for(below(2) * 7 * SECOND); /* which unpins the page */
+        pause_for(below(2) * 7 * NS_PER_S); /* which unpins the page */
         count++;
         OK(write_file(on(2), "file", 0, SLICE_OF(count)));
     }
@@ -224,14 +224,14 @@ static void lose_the_lease(bool is_killed)
 {
     map_new_file(OWNER_ADMIN, 1);
     OK(map_store(&view, 0, TEXT("s")));
-    pause_for(4 * SECOND);
+    pause_for(4 * NS_PER_S);
     revoke_lease(1);
-    pause_for(3 * SECOND);
+    pause_for(3 * NS_PER_S);
     if (is_killed) {
         map_abandon(&view);
         EXPECT_ERROR(opener_close(&file), E_IO);
     }
-    pause_for(10 * SECOND);
+    pause_for(10 * NS_PER_S);
     expect_file(on(2), "file", is_killed ? TEXT("\0") : TEXT("s"));
     remove_all();
 }
@@ -243,7 +243,7 @@ static void repeat_a_lost_write(void)
     OK(map_sync(&view));
     OK(opener_write(&file, 0, TEXT("w"), NO_ORIGIN));
     revoke_lease(1);
-    pause_for(SECOND / 2);
+    pause_for(NS_PER_S / 2);
     EXPECT_ERROR(opener_sync(&file), E_IO);
     OK(map_store(&view, 0, TEXT("w")));
     OK(map_sync(&view));
@@ -272,7 +272,7 @@ static void reach_the_quota(void)
     EXPECT(fill_up(1, ALICE, E_QUOTA) == MIB);
     EXPECT(store_until(E_QUOTA) == MIB);
     OK(path_remove(on(1), "filler", false));
-    pause_for(10 * SECOND);
+    pause_for(10 * NS_PER_S);
     EXPECT(store_until(E_QUOTA) == 2 * MIB);
     remove_all();
 }
@@ -286,7 +286,7 @@ static void reach_a_full_disk(uint32_t user)
     if (user == ALICE) {
         EXPECT(status_of(on(1), &sum).free_bytes >= status.total_bytes / 20);
         (void)fill_up(1, ALICE, E_FULL);
-        pause_for(10 * SECOND);
+        pause_for(10 * NS_PER_S);
         OK(map_store(&view, 0, TEXT("in place")));
     }
     remove_all();
@@ -303,13 +303,13 @@ static void wait_for_space(bool is_overtaken)
     EXPECT_ERROR(map_sync(&view), E_FULL);
     map_abandon(&view);
     EXPECT_ERROR(opener_close(&file), E_FULL);
-    pause_for(20 * SECOND);
+    pause_for(20 * NS_PER_S);
     mutex_lock(&file.file->mutex);
     OK(path_remove(on(2), "filler", false));
     if (is_overtaken)
         OK(write_file(on(2), "file", 0, pattern(2, MIB)));
     mutex_unlock(&file.file->mutex);
-    pause_for(20 * SECOND);
+    pause_for(20 * NS_PER_S);
     expect_file(on(3), "file", pattern(is_overtaken ? 2 : 1, MIB));
     remove_all();
 }

@@ -27,7 +27,7 @@ static void keep_files(uint32_t count)
     while (files > count)
         OK(path_remove(on(node), name_of(--files).text, false));
     reaper_flush(on(node));
-    pause_for(10 * SECOND);
+    pause_for(10 * NS_PER_S);
 }
 
 /* Also reads all files. */
@@ -65,7 +65,7 @@ static void writer_task(struct fs *unused)
 static void cut_power_under_writes(void)
 {
     spawn(on(node), writer_task);
-    pause_for(below(100 * MILLISECOND));
+    pause_for(below(100 * NS_PER_MS));
     reboot();
 }
 
@@ -114,7 +114,7 @@ void scenario_mirrored_disks(void)
     EACH (const uint32_t, disks, SLICE_OF(sizes)) {
         const uint32_t replicas = (uint32_t)smaller(*disks, 3);
         grow_to(*disks);
-        pause_for(below(3 * SECOND));
+        pause_for(below(3 * NS_PER_S));
         cut_power_under_writes();
         const uint64_t raw_bytes = expect_state(*disks, replicas, FS_HEALTHY).total_bytes * replicas;
         EXPECT(raw_bytes < *disks * DISK_BYTES && raw_bytes > *disks * (DISK_BYTES - 2 * MIB));
@@ -187,10 +187,10 @@ void scenario_unmirror_full_disk(void)
     OK(write_file(on(1), name_of(files - 1).text, OPEN_TRUNCATE, pattern(files - 1, FILE_BYTES)));
     OK(write_more(12));
     disk_in(1, disks - 1)->broken = false;
-    pause_for(below(10 * SECOND));
+    pause_for(below(10 * NS_PER_S));
     OK(mirroring_switch(on(1), false));
     if (below(2)) {
-        pause_for(below(4 * SECOND));
+        pause_for(below(4 * NS_PER_S));
         reboot();
     }
     expect_state(disks, 1, FS_HEALTHY);

@@ -52,9 +52,9 @@ static void end_round(void)
     mixed.is_stopping = true;
     for (uint32_t node = 1; node <= world.count; node++)
         while (mixed.clients[node])
-            pause_for(SECOND);
+            pause_for(NS_PER_S);
     if (!mixed.is_calm) /* a resumed mapping keeps even a lost lock until the server has ended it */
-        pause_for(MAPPING_COMMIT_PERIOD + 2 * SECOND);
+        pause_for(MAPPING_COMMIT_PERIOD + 2 * NS_PER_S);
     check_files();
 }
 
@@ -77,7 +77,7 @@ static void stop_server(uint32_t node)
 static void restart(uint32_t node)
 {
     stop_server(node);
-    pause_for(below(3 * SECOND));
+    pause_for(below(3 * NS_PER_S));
     power_on(node);
     start_clients(node);
 }
@@ -94,15 +94,15 @@ static void end_lease(uint32_t node)
 static void cut_off(uint32_t node)
 {
     isolate(node, true);
-    pause_for(3 * SECOND);
+    pause_for(3 * NS_PER_S);
     end_lease(node);
-    pause_for(below(below(3) ? 5 * SECOND : PATIENCE + 5 * SECOND));
+    pause_for(below(below(3) ? 5 * NS_PER_S : PATIENCE + 5 * NS_PER_S));
     isolate(node, false);
 }
 
 static void freeze(uint32_t node)
 {
-    const uint64_t duration = below(8 * SECOND);
+    const uint64_t duration = below(8 * NS_PER_S);
     pause_node(node, duration);
     end_lease(node);
     pause_for(duration);
@@ -117,7 +117,7 @@ static uint64_t lose_replies(uint32_t from, const struct envelope *envelope)
     EACH_OPEN_FILE (file, on(deaf_node))
         if (!deaf_until && from == deaf_node && is_swap && file->id == envelope->header.object && file->counts.pinned &&
             file->counts.changed)
-            deaf_until = host_now() + PATIENCE + SECOND;
+            deaf_until = host_now() + PATIENCE + NS_PER_S;
     return envelope->node == deaf_node && host_now() < deaf_until ? DEADLINE_NEVER : 0;
 }
 
@@ -127,7 +127,7 @@ static void hide_an_outcome(uint32_t node)
     deaf_node = node;
     deaf_until = 0;
     world.delay_of = lose_replies;
-    pause_for(3 * SECOND);
+    pause_for(3 * NS_PER_S);
     pause_for(larger(deaf_until, host_now()) - host_now());
     world.delay_of = NULL;
 }
@@ -177,7 +177,7 @@ static void create_file(struct modeled_file *file, const char *path)
 
 static void expect_nothing_held(void)
 {
-    pause_for(3 * SECOND);
+    pause_for(3 * NS_PER_S);
     for (uint32_t node = 1; node <= world.count; node++)
         EXPECT(!on(node)->mappings->count && !on(node)->files->pinned_blocks && !on(node)->space->reserving_files &&
                !on(node)->files->buffered_bytes);
@@ -196,7 +196,7 @@ static void run_faulty_round(void)
     begin_round(false);
     for (uint32_t i = 0; i < FAULTS; i++) {
         inject_fault();
-        pause_for(below(5 * SECOND));
+        pause_for(below(5 * NS_PER_S));
     }
     end_round();
     if (mixed.is_crowded && !below(8)) /* long enough for a repair, and for snapshots to expire */
@@ -226,9 +226,9 @@ void scenario_mixed(void)
     create_file(&mixed.files[0], "first");
     create_file(&mixed.files[1], "second");
     limit_first_account(below(2) * below(2ull * SPAN_BYTES_MAX));
-    run_calm_round(6 * SECOND);
+    run_calm_round(6 * NS_PER_S);
     use_up_space();
     run_faulty_round();
     recover();
-    run_calm_round(SECOND);
+    run_calm_round(NS_PER_S);
 }

@@ -82,7 +82,7 @@ static err_t back_up(struct fs *fs)
 
 void run_backups(struct fs *fs)
 {
-    for (; !mixed.is_stopping; pause_for(SECOND)) {
+    for (; !mixed.is_stopping; pause_for(NS_PER_S)) {
         err_t err = E_OK;
         if (!below(20))
             err = back_up(fs);

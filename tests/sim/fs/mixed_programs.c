@@ -268,7 +268,7 @@ static err_t call_count(struct program *p)
     TRY(p->view.pages ? call_store(p) : call_write(p));
     if (p->view.pages && !mixed.is_calm && below(2)) {
         revoke_grants(p->actor.file == mixed.files ? "flock" : "fcntl");
-        pause_for(below(4 * SECOND));
+        pause_for(below(4 * NS_PER_S));
     }
     TRY(call_unlock(p));
     TRY(call_sync(p));
@@ -349,7 +349,7 @@ static void run_program(struct fs *fs, const struct program *survivor)
         if (!below(3))
             choose_cells(&p);
         review(fs, &p, call->name, call->make(&p));
-        pause_for(below(below(5) ? 20 * MILLISECOND : 6 * SECOND));
+        pause_for(below(below(5) ? 20 * NS_PER_MS : 6 * NS_PER_S));
     }
     review(fs, &p, "exit", call_exit(&p));
     release(p.buffer);
@@ -357,7 +357,7 @@ static void run_program(struct fs *fs, const struct program *survivor)
 
 void run_programs(struct fs *fs)
 {
-    for (; !mixed.is_stopping; pause_for(below(SECOND)))
+    for (; !mixed.is_stopping; pause_for(below(NS_PER_S)))
         run_program(fs, find_survivor(fs));
     mixed.clients[machine_of(fs->node)]--;
 }

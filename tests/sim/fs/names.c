@@ -12,9 +12,9 @@ static void swap_names(struct fs *fs)
     const struct caller user = {.user = USER};
     while (racing) {
         (path_create)(fs, &user, "f", FILE_REGULAR, 0600, NO_BYTES, NULL);
-        pause_for(below(20 * MILLISECOND));
+        pause_for(below(20 * NS_PER_MS));
         path_rename(fs, "secret", "f");
-        pause_for(below(20 * MILLISECOND));
+        pause_for(below(20 * NS_PER_MS));
         path_rename(fs, "f", "secret");
     }
 }
@@ -29,7 +29,7 @@ static void open_during_renames(void)
     spawn(on(1), swap_names);
     for (uint32_t i = 0; i < 300; i++) {
         struct opener o;
-        pause_for(below(2 * MILLISECOND)); /* a leased lookup takes no time */
+        pause_for(below(2 * NS_PER_MS)); /* a leased lookup takes no time */
         err_t err = (opener_open)(on(1 + i % 2), &user, "f", OPEN_READ, 0, NO_FENCE, &o);
         if (err == E_ACCESS)
             refused++;
@@ -40,7 +40,7 @@ static void open_during_renames(void)
         opened++;
     }
     racing = false;
-    pause_for(SECOND);
+    pause_for(NS_PER_S);
     EXPECT(opened && refused);
 }
 
@@ -56,7 +56,7 @@ static void change_during_renames(void)
         struct fs *fs = on(1 + i % 2);
         uint32_t flags = OPEN_WRITE | OPEN_CREATE | OPEN_TRUNCATE;
         err_t err;
-        pause_for(below(2 * MILLISECOND)); /* a refusal takes no time either */
+        pause_for(below(2 * NS_PER_MS)); /* a refusal takes no time either */
         if (i % 3 == 0)
             err = (path_remove)(fs, &user, "f", false);
         else if (i % 3 == 1)
@@ -71,7 +71,7 @@ static void change_during_renames(void)
             refused++;
     }
     racing = false;
-    pause_for(5 * SECOND);
+    pause_for(5 * NS_PER_S);
     EXPECT(changed && refused);
     expect_file(on(3), "secret", pattern(1, 100));
 }
@@ -98,7 +98,7 @@ static void rename_the_largest_inode(void)
 
 static double flushes_each(uint32_t count)
 {
-    pause_for(2 * SECOND); /* for the reaper */
+    pause_for(2 * NS_PER_S); /* for the reaper */
     double each = (double)world.flushes / world.count / count;
     world.flushes = 0;
     return each;
@@ -131,7 +131,7 @@ static void run_elements(struct fs *fs)
         struct file_attributes attributes;
         snprintf(name.text, sizeof name.text, "array/slurm-1_%u.out", begun_elements++);
         OK(path_describe(fs, "array", &attributes));
-        pause_for(below(SECOND / 5));
+        pause_for(below(NS_PER_S / 5));
         OK(write_file(fs, name.text, OPEN_APPEND, pattern(1, 10)));
     }
 }
@@ -144,7 +144,7 @@ static void count_flushes_of_array(void)
     for (uint32_t node = 1; node <= world.count; node++)
         spawn(on(node), run_elements);
     while (ended_elements < ELEMENTS)
-        pause_for(SECOND);
+        pause_for(NS_PER_S);
     const double each = flushes_each(ELEMENTS);
     host_log(on(1), "%.2f flushes for an element of an array", each);
     EXPECT(each < 2.6 && list_names(on(1), "array", &names) == ELEMENTS);
@@ -164,7 +164,7 @@ static void count_flushes_of_rsync(void)
         OK(path_change(on(1), ADMIN, from.text, CHANGE_MODIFIED, &(struct file_attributes){.modified_ns = 1}));
         OK(path_change(on(1), ADMIN, from.text, CHANGE_MODE, &(struct file_attributes){.mode = 0444}));
         OK(path_rename(on(1), from.text, to.text));
-        pause_for(SECOND / 20);
+        pause_for(NS_PER_S / 20);
     }
     const double each = flushes_each(FILES);
     host_log(on(1), "%.2f flushes for a file of rsync", each);
@@ -234,7 +234,7 @@ static void describe_around_a_commit(void)
     OK(opener_open(on(1), "times", OPEN_WRITE | OPEN_CREATE, 0644, NO_FENCE, &o));
     OK(opener_write(&o, 0, pattern(1, 100), NO_ORIGIN));
     OK(path_describe(on(1), "times", &first));
-    pause_for(SECOND / 4);
+    pause_for(NS_PER_S / 4);
     OK(path_describe(on(1), "times", &later));
     OK(opener_close(&o));
     OK(path_describe(on(2), "times", &committed));
@@ -296,17 +296,17 @@ static void time_a_split_directory(void)
         snprintf(name.text, sizeof name.text, "timed/file%u", i);
         OK(write_file(on(1), name.text, 0, NO_BYTES));
     }
-    pause_for(3 * SECOND - host_calendar_time() % SECOND);
+    pause_for(3 * NS_PER_S - host_calendar_time() % NS_PER_S);
     OK(write_file(on(1), "timed/first", 0, NO_BYTES));
     const uint64_t listed = time_of_directory();
     OK(write_file(on(1), "timed/second", 0, NO_BYTES));
-    pause_for(2 * SECOND);
+    pause_for(2 * NS_PER_S);
     EXPECT(time_of_directory() > listed);
     OK(write_file(on(1), "timed/third", 0, NO_BYTES));
     OK(write_file(on(1), "timed/fourth", 0, NO_BYTES));
-    OK(path_change(on(1), ADMIN, "timed", CHANGE_MODIFIED, &(struct file_attributes){.modified_ns = SECOND}));
-    pause_for(2 * SECOND);
-    EXPECT(time_of_directory() == SECOND);
+    OK(path_change(on(1), ADMIN, "timed", CHANGE_MODIFIED, &(struct file_attributes){.modified_ns = NS_PER_S}));
+    pause_for(2 * NS_PER_S);
+    EXPECT(time_of_directory() == NS_PER_S);
 }
 
 void scenario_names(void)

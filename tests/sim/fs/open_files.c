@@ -89,11 +89,11 @@ static void a_mapping_follows(void)
     OK(opener_sync_and_refresh(&viewer));
     expect_mapped(&m);
     commit_next();
-    pause_for(SECOND);
+    pause_for(NS_PER_S);
     expect_mapped(&m);
     commit_next();
     OK(check_read(&viewer)); /* the file has the new inode before its mapping has looked */
-    pause_for(SECOND);
+    pause_for(NS_PER_S);
     expect_mapped(&m);
     OK(map_unmap(&m));
     OK(opener_close(&viewer));
@@ -102,9 +102,9 @@ static void a_mapping_follows(void)
 /* Each renewal of the leases asks a majority of the replicas. */
 static void an_unchanged_file_needs_only_renewals(void)
 {
-    const uint64_t end = host_now() + 60 * SECOND;
+    const uint64_t end = host_now() + 60 * NS_PER_S;
     OK(check_read(&reader));
-    for (reads_sent = 0; host_now() < end; pause_for(20 * MILLISECOND))
+    for (reads_sent = 0; host_now() < end; pause_for(20 * NS_PER_MS))
         OK(check_read(&reader));
     EXPECT(reads_sent <= 2 * (60 / (LEASE_HELD_S - 1)));
 }
@@ -116,10 +116,10 @@ static void lose_reader(struct opener *o)
     isolate(READER, true);
     uint64_t started = host_now();
     commit_next();
-    EXPECT(host_now() - started < LEASE_GRANTED + SECOND);
+    EXPECT(host_now() - started < LEASE_GRANTED + NS_PER_S);
     started = host_now();
     commit_next();
-    EXPECT(host_now() - started < SECOND / 4);
+    EXPECT(host_now() - started < NS_PER_S / 4);
     EXPECT_ERROR(check_read(o), E_IO);
     isolate(READER, false);
     await_health(on(WRITER));
@@ -141,7 +141,7 @@ static void a_paused_reader_asks_again(void)
 {
     OK(check_read(&reader));
     isolate(READER, true); /* so that no recall waits for it */
-    pause_node(READER, LEASE_GRANTED + SECOND);
+    pause_node(READER, LEASE_GRANTED + NS_PER_S);
     commit_next();
     pause_for(world.nodes[READER].resumes_at - host_now());
     isolate(READER, false);
@@ -152,7 +152,7 @@ static void poll_task(struct fs *fs)
 {
     struct opener o;
     OK(opener_open(fs, "file", OPEN_READ, 0, NO_FENCE, &o));
-    for (pollers++; is_polling; pause_for(MILLISECOND / 4))
+    for (pollers++; is_polling; pause_for(NS_PER_MS / 4))
         if (check_read(&o) == E_OK)
             polls++;
     OK(opener_close(&o));
@@ -166,13 +166,13 @@ static void start_pollers(void)
     spawn(on(2), poll_task);
     spawn(on(READER), poll_task);
     while (pollers < 2)
-        pause_for(MILLISECOND);
+        pause_for(NS_PER_MS);
 }
 
 static void stop_pollers(void)
 {
     for (is_polling = false; pollers;)
-        pause_for(MILLISECOND);
+        pause_for(NS_PER_MS);
     EXPECT(polls > 0);
 }
 
@@ -203,14 +203,14 @@ static void pollers_meet_faults(void)
         isolate(victim, below(2));
         if (below(2))
             pause_node(victim, below(2 * LEASE_GRANTED));
-        for (uint64_t left = 1 + below(3); left; left--, pause_for(below(100 * MILLISECOND)))
+        for (uint64_t left = 1 + below(3); left; left--, pause_for(below(100 * NS_PER_MS)))
             commit_next();
         isolate(victim, false);
-        pause_for(larger(world.nodes[victim].resumes_at, host_now()) - host_now() + 50 * MILLISECOND);
+        pause_for(larger(world.nodes[victim].resumes_at, host_now()) - host_now() + 50 * NS_PER_MS);
     }
     world.delay_percent = 0;
     stop_pollers();
-    pause_for(10 * SECOND); /* for which a reader that was slow to release a lease gets none */
+    pause_for(10 * NS_PER_S); /* for which a reader that was slow to release a lease gets none */
     await_health(on(WRITER));
 }
 

@@ -7,7 +7,7 @@
 #define WRITER 1u
 #define HOLDER 4u /* has no store, and asks nodes 1 and 2 */
 #define FILES  100u
-#define QUICK  (SECOND / 4)
+#define QUICK  (NS_PER_S / 4)
 
 struct PACKED counter {
     struct record_header header;
@@ -121,7 +121,7 @@ static void check_savings(void)
     begin_case();
     EXPECT(read_tree(1000) > FILES);
     EXPECT(read_tree(1000) == 0);
-    pause_for(60 * SECOND);
+    pause_for(60 * NS_PER_S);
     EXPECT(read_tree(1000) <= 6);
     write_tree(HOLDER, 2000);
     EXPECT(!sent[RPC_RECALL]);
@@ -150,7 +150,7 @@ static void check_lost_holder(void)
 static void check_pause(void)
 {
     begin_with_leases();
-    pause_node(HOLDER, LEASE_GRANTED + SECOND);
+    pause_node(HOLDER, LEASE_GRANTED + NS_PER_S);
     increment(WRITER, watched);
     pause_for(world.nodes[HOLDER].resumes_at - host_now());
     EXPECT(look(watched) == 2);
@@ -183,7 +183,7 @@ static void check_overtaken_grant(uint32_t writer)
     begin_case();
     delays[RPC_REPLY] = QUICK;
     spawn(on(HOLDER), look_task);
-    pause_for(10 * MILLISECOND);
+    pause_for(10 * NS_PER_MS);
     delays[RPC_REPLY] = 0;
     increment(writer, watched);
     pause_for(QUICK);
@@ -198,7 +198,7 @@ static void check_own_change(bool reads_meanwhile)
     spawn(on(HOLDER), increment_task);
     pause_for(QUICK / 2);
     EXPECT(!reads_meanwhile || look(watched) == 1);
-    delays[RPC_REPLY] = SECOND;
+    delays[RPC_REPLY] = NS_PER_S;
     pause_for(2 * QUICK);
     delays[RPC_REPLY] = 0;
     EXPECT(look(watched) == 2);
@@ -253,17 +253,17 @@ static void check_new_members(void)
     uint64_t renewed_at = 0;
     begin_with_leases();
     world.nodes[HOLDER].drained = false;
-    for (uint64_t id = 2000; !roster_changing(on(1)->roster); pause_for(10 * MILLISECOND)) {
+    for (uint64_t id = 2000; !roster_changing(on(1)->roster); pause_for(10 * NS_PER_MS)) {
         renewed_at = host_now();
         look(id++);
     }
-    for (struct report report = {0}; report.swept_epoch != on(1)->roster->epoch; pause_for(10 * MILLISECOND)) {
+    for (struct report report = {0}; report.swept_epoch != on(1)->roster->epoch; pause_for(10 * NS_PER_MS)) {
         struct buffer *reply;
         OK(replica_call(on(1), (struct rpc_header){.op = RPC_REPORT}, NO_BYTES, &reply));
         EXPECT(slice_get(buffer_slice(reply), &report, sizeof report));
         buffer_drop(reply);
     }
-    EXPECT(host_now() > renewed_at + LEASE_HELD_S * SECOND);
+    EXPECT(host_now() > renewed_at + LEASE_HELD_S * NS_PER_S);
     world.nodes[HOLDER].drained = true;
     pause_for(PATIENCE);
 }

@@ -46,7 +46,7 @@ static void ask_about_first(struct fs *fs)
 
 static void begin_other_question(void)
 {
-    pause_for(SECOND);
+    pause_for(NS_PER_S);
     memset(questions, 0, sizeof questions);
     is_done = false;
     spawn(on(OTHER_ASKER), ask_about_first);
@@ -55,7 +55,7 @@ static void begin_other_question(void)
 static bool end_other_question(void)
 {
     while (!is_done)
-        pause_for(MILLISECOND);
+        pause_for(NS_PER_MS);
     return has_found;
 }
 
@@ -92,8 +92,8 @@ static void late_question_gets_its_own_round(void)
     answer_delay = RELAY_PATIENCE * 3 / 4;
     begin_other_question();
     while (!questions[HOLDER])
-        pause_for(MILLISECOND);
-    pause_for(10 * MILLISECOND);
+        pause_for(NS_PER_MS);
+    pause_for(10 * NS_PER_MS);
     struct opener o = hold("a");
     EXPECT(!is_done && is_open(on(ASKER), inodes[0]) && !end_other_question());
     OK(opener_close(&o));
@@ -146,7 +146,7 @@ static void stand_in_queue(struct fs *fs)
 {
     struct queue_places places = {0};
     EXPECT(queues_await_front(fs, &places, inodes[0]) && !at_front++);
-    pause_for(SECOND); /* the last ones wait for longer than one request may */
+    pause_for(NS_PER_S); /* the last ones wait for longer than one request may */
     at_front--;
     served++;
     queues_leave(fs, &places);
@@ -172,7 +172,7 @@ static void servers_queue(void)
     await_health(on(other));
     for (uint32_t node = 1; node <= FEW_MACHINES; node++) /* or one may still avoid a merger that was off */
         EXPECT(register_reaches_majority(on(node), inodes[0]));
-    pause_for(SECOND);
+    pause_for(NS_PER_S);
 }
 
 static void expect_refusal(enum rpc_op op, uint32_t epoch, uint64_t inner_op, size_t bytes)

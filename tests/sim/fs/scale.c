@@ -47,7 +47,7 @@ void scenario_scale(void)
     world.server_bytes = SERVER_BYTES;
     start_cluster(3, (16 << 20) + world.files * 4096, false);
     struct cost tenth = fill_directory("tenth", world.files / 10), full = fill_directory("full", world.files);
-    uint64_t seconds = reboot_missing_ten_files() / SECOND;
+    uint64_t seconds = reboot_missing_ten_files() / NS_PER_S;
     printf("healthy %lu simulated seconds after a reboot that missed ten files\n", seconds);
     EXPECT(seconds < 15);
     EXPECT(full.create * CREATE_RATIO <= tenth.create && full.stat * STAT_RATIO <= tenth.stat);

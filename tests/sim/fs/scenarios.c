@@ -63,7 +63,7 @@ void scenario_corruption(void)
         damage_block(3, world.nodes[3].disk.bytes / BLOCK_BYTES - 1, SECTOR_GARBLED);
     restart_all();
     expect_file(on(3), "small", small);
-    pause_for(30 * SECOND);
+    pause_for(30 * NS_PER_S);
     await_health(on(1));
     EXPECT(store_on(3) && store_on(3) != old_store);
 
@@ -122,11 +122,11 @@ static err_t commit_after_collection(struct slice data, bool is_hidden)
     OK(opener_write(&o, 0, data, NO_ORIGIN));
     mutex_lock(&o.file->mutex);
     OK(uploads_wait(on(3), &o.file->uploads));
-    pause_for(SECOND);
+    pause_for(NS_PER_S);
     world.delay_of = is_hidden ? hide_open_files : NULL;
     for (uint32_t i = 0; i < 2; i++) { /* a store that loses the race for the new generation keeps its copy */
         OK(sweep_everywhere(on(1), FS_REPAIR));
-        pause_for(20 * SECOND);
+        pause_for(20 * NS_PER_S);
     }
     world.delay_of = NULL;
     struct inode inode;
@@ -271,7 +271,7 @@ void scenario_membership(void)
 
     replace_disk(4);
     replace_disk(5);
-    pause_for(10 * SECOND);
+    pause_for(10 * NS_PER_S);
     EXPECT(status_of(on(1), &sum).health == FS_UNAVAILABLE);
     EXPECT_ERROR(volume_abandon(on(1), number_of(1)), E_BUSY);
     OK(volume_abandon(on(1), number_of(4)));
@@ -282,7 +282,7 @@ void scenario_membership(void)
     world.roster = NULL; /* the cluster's tables are lost, the data partitions are not */
     restart_all();
     OK(volume_open(on(1)));
-    pause_for(60 * SECOND);
+    pause_for(60 * NS_PER_S);
     expect_samples(5);
 }
 

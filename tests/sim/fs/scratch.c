@@ -56,7 +56,7 @@ static void return_all(void)
     for (size_t block = 0; block < block_count(); block++)
         scratch_release(on(1), *place_of(block));
     array_free(&world.scratch_places);
-    pause_for(SECOND);
+    pause_for(NS_PER_S);
 }
 
 static size_t count_lost(void)
@@ -67,7 +67,7 @@ static size_t count_lost(void)
         const uint64_t began = host_now();
         const err_t err = scratch_load(on(1), *place_of(block), data);
         EXPECT(err == E_IO || slices_equal((struct slice){data, place_of(block)->bytes}, data_of(block)));
-        EXPECT(host_now() < began + PATIENCE + SECOND);
+        EXPECT(host_now() < began + PATIENCE + NS_PER_S);
         if (err != E_OK)
             lost++;
     }
@@ -131,7 +131,7 @@ void scenario_scratch(void)
     EXPECT(borrow(SIZE_MAX) > most - 48);
     array_free(&world.scratch_places); /* a restart of the borrower */
     scratch_release_all(on(1));
-    pause_for(SECOND);
+    pause_for(NS_PER_S);
     EXPECT(borrow(SIZE_MAX) > most - 48);
     return_all();
 
@@ -158,7 +158,7 @@ void scenario_scratch(void)
 
 static void await_stores(uint32_t count)
 {
-    for (uint32_t seconds = 0; on(1)->roster->current.count != count; seconds++, pause_for(SECOND))
+    for (uint32_t seconds = 0; on(1)->roster->current.count != count; seconds++, pause_for(NS_PER_S))
         EXPECT(seconds < 3600);
     await_health(on(1));
 }
@@ -255,7 +255,7 @@ static uint64_t for_all_at_once(void (*task)(struct fs *))
     for (size_t block = 0; block < block_count(); block++)
         spawn(on(1), task);
     while (finished < block_count())
-        pause_for(MILLISECOND);
+        pause_for(NS_PER_MS);
     return disk_in(1, 0)->most_bytes_in_flight;
 }
 

@@ -39,7 +39,7 @@ static void expect_distinct_nodes(const struct roster *roster)
 
 static void await_stores(uint32_t count)
 {
-    for (uint32_t seconds = 0; on(1)->roster->current.count != count; seconds++, pause_for(SECOND))
+    for (uint32_t seconds = 0; on(1)->roster->current.count != count; seconds++, pause_for(NS_PER_S))
         EXPECT(seconds < 300);
     await_health(on(1));
     EXPECT(on(1)->roster->current.count == count);
@@ -107,11 +107,11 @@ void scenario_stalled_disk(void)
     struct disk *disk = disk_in(1 + (uint32_t)below(3), (uint32_t)below(3));
     disk->stalled = true;
     write_more(10);
-    pause_for(10 * SECOND);
+    pause_for(10 * NS_PER_S);
     const uint64_t start = host_now();
     write_more(10);
     OK(inspect_status(on(1), &status, &rows));
-    EXPECT(host_now() - start < 4 * SECOND);
+    EXPECT(host_now() - start < 4 * NS_PER_S);
     EACH (const struct fs_store_row, row, rows) {
         if (row->state == FS_STORE_UP)
             up++;

@@ -41,10 +41,10 @@ static uint64_t run_on_all(const char *action, void (*task)(struct fs *), struct
     for (uint32_t node = 1; node <= world.count; node++, running++)
         spawn(on(node), task);
     while (running)
-        pause_for(10 * MILLISECOND);
+        pause_for(10 * NS_PER_MS);
     const uint64_t changes = changes_of(observer) - before;
     if (world.count == CLUSTER_NODES_MAX)
-        printf("%s: %lu ms, %lu changes of the inode\n", action, (unsigned long)((true_now() - start) / MILLISECOND),
+        printf("%s: %lu ms, %lu changes of the inode\n", action, (unsigned long)((true_now() - start) / NS_PER_MS),
                (unsigned long)changes);
     return changes;
 }

@@ -47,7 +47,7 @@ static void pass_barrier(uint32_t round)
 /* Between two calls of a program, the server's other tasks run. */
 static void return_to_program(void)
 {
-    pause_for(below(MILLISECOND / 10));
+    pause_for(below(NS_PER_MS / 10));
 }
 
 static void write_part(struct opener *o, uint64_t offset, struct slice part)
@@ -109,7 +109,7 @@ static uint64_t run_job(size_t part_bytes, enum style style, bool is_shared)
     for (uint32_t rank = 0; rank < job.ranks; rank++)
         spawn(on(1 + rank % world.count), rank_task);
     while (job.ended < job.ranks)
-        pause_for(MILLISECOND);
+        pause_for(NS_PER_MS);
     const uint64_t taken = host_now() - began;
     for (uint32_t rank = 0; rank < job.ranks; rank++)
         check_parts(rank);
@@ -123,7 +123,7 @@ static void compare_jobs(size_t part_bytes, enum style style)
     const uint64_t shared = run_job(part_bytes, style, true);
     if (world.trace)
         printf("parts of %zu bytes, %s, %u nodes: rate %.2f, longest sync %llu ms\n", part_bytes, names[style],
-               world.count, (double)apart / (double)shared, job.longest_sync / MILLISECOND);
+               world.count, (double)apart / (double)shared, job.longest_sync / NS_PER_MS);
 }
 
 void scenario_shared_writes(void)

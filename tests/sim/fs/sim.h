@@ -16,6 +16,7 @@
 
 #define FEW_MACHINES 6u   /* the most that a seed draws */
 #define MACHINES_MAX 128u /* with faulty links. Only many_nodes.c, crowd.c and shared_flocks.c have more */
+#define MINUTE       (S_PER_MINUTE * NS_PER_S)
 #define NO_FENCE     ((struct fence){0})
 #define NO_ORIGIN    ((struct origin){0})
 
@@ -173,7 +174,7 @@ bool has_mark(uint64_t store);
 err_t reach_raft(const struct fs *fs);
 
 /* caches.c. As a copy under a timed grant on that server's node. */
-#define MEMBERSHIP_TIME (100 * MILLISECOND)
+#define MEMBERSHIP_TIME (100 * NS_PER_MS)
 err_t read_lent(struct fs *fs, uint64_t ticket, uint64_t offset, void *to, size_t bytes);
 
 /* disks.c */

@@ -202,7 +202,7 @@ void snapshot_clients_check(void)
 {
     power_off(3);
     power_on(3);
-    pause_for(30 * SECOND);
+    pause_for(30 * NS_PER_S);
     for (uint64_t number = 0; number < taken_count; number++) {
         if (taken[number].is_doomed || (!taken[number].span.ended && !taken[number].digest))
             continue;

@@ -2,8 +2,8 @@
 #include "sim.h"
 #include "snapshots/catalog.h"
 
-#define HOUR        (3600 * SECOND)
-#define SWEEPS_PASS (10 * SECOND) /* a sweep may copy back a chunk that is just being deleted */
+#define HOUR        (3600 * NS_PER_S)
+#define SWEEPS_PASS (10 * NS_PER_S) /* a sweep may copy back a chunk that is just being deleted */
 
 struct fs_snapshot take_snapshot(struct fs *fs, const char *name)
 {
@@ -17,7 +17,7 @@ void remove_snapshots(struct fs *fs)
     OK(roster_refresh(fs));
     while (fs->roster->snapshots.count)
         OK(snapshot_remove(fs, fs->roster->snapshots.at[below(fs->roster->snapshots.count)].epoch));
-    pause_for(10 * SECOND);
+    pause_for(10 * NS_PER_S);
 }
 
 static uint64_t inode_of(const char *path)
@@ -31,7 +31,7 @@ static uint64_t inode_of(const char *path)
 static uint64_t count_chunks(void)
 {
     struct fs_store_row sum;
-    pause_for(5 * SECOND);
+    pause_for(5 * NS_PER_S);
     status_of(on(1), &sum);
     return sum.chunks / 3;
 }
@@ -117,7 +117,7 @@ static void keep_each_state(void)
         states[i] = buffer_join(array_slice(&now), NO_BYTES);
         snprintf(name.text, sizeof name.text, "%lu", i);
         epochs[i] = take_snapshot(on(3), name.text).epoch;
-        pause_for(SECOND / 4 + below(SECOND / 2));
+        pause_for(NS_PER_S / 4 + below(NS_PER_S / 2));
     }
     remove_snapshots(on(1));
     expect_file(on(2), "big", array_slice(&now));
@@ -131,7 +131,7 @@ static void keep_a_removed_file(void)
     OK(write_file(on(1), "gone", 0, pattern(2, 200000)));
     take_snapshot(on(1), "s");
     OK(path_remove(on(1), "gone", false));
-    pause_for(SECOND);
+    pause_for(NS_PER_S);
     OK(sweep_everywhere(on(1), FS_SCRUB));
     await_health(on(1));
     expect_file(on(2), ".snapshots/s/gone", pattern(2, 200000));
@@ -191,14 +191,14 @@ static void rename_across_cuts(void)
     world.delay_percent = 5;
     spawn(on(3), rename_task);
     for (int i = 0; i < 60; i++) {
-        pause_for(below(SECOND / 10));
+        pause_for(below(NS_PER_S / 10));
         const uint32_t epoch = take_snapshot(on(1), "s").epoch;
         EXPECT(!inode_of(".snapshots/s/a/f") != !inode_of(".snapshots/s/b/f"));
         OK(snapshot_remove(on(1), epoch));
     }
     is_renaming = false;
     world.delay_percent = 0;
-    pause_for(10 * SECOND);
+    pause_for(10 * NS_PER_S);
 }
 
 static struct opener late;
@@ -216,7 +216,7 @@ static void ignore_a_half_finished_write(void)
     OK(opener_open(on(1), "half", OPEN_WRITE, 0, NO_FENCE, &late));
     world.lost_object = late.file->id;
     spawn(on(1), write_late_task);
-    pause_for(SECOND);
+    pause_for(NS_PER_S);
     power_off(1);
     world.lost_object = 0;
     take_snapshot(on(2), "s");
@@ -251,7 +251,7 @@ static void outlive_the_creator(void)
 {
     spawn(on(1), create_task);
     while (!on(2)->roster->snapshots.pending)
-        pause_for(MILLISECOND / 20);
+        pause_for(NS_PER_MS / 20);
     power_off(1);
     OK(write_file(on(2), "half", 0, pattern(3, 100)));
     EXPECT(!inode_of(".snapshots/unfinished"));
@@ -307,7 +307,7 @@ static void measure(void)
     EXPECT(held_kib(first) == 256 && held_kib(second) == 0);
     measure_without_a_store(first, 256);
     OK(path_remove(on(1), "f", false));
-    pause_for(SECOND);
+    pause_for(NS_PER_S);
     EXPECT(held_kib(first) == 256 && held_kib(second) == 1024);
     remove_snapshots(on(1));
     EXPECT(count_chunks() == 0);
@@ -327,7 +327,7 @@ static void remove_on_a_full_disk(void)
         if (inode_of(name.text))
             OK(path_remove(on(2), name.text, false));
     }
-    pause_for(10 * SECOND);
+    pause_for(10 * NS_PER_S);
     expect_file(on(3), ".snapshots/full/0", pattern(1, 200000));
     remove_snapshots(on(1));
     OK(write_file(on(1), "f", 0, pattern(1, 5 << 20)));
@@ -346,11 +346,11 @@ static uint32_t count_of_kind(enum fs_snapshot_kind kind)
 static void follow_a_schedule(void)
 {
     struct fs_store_row sum;
-    pause_for(SECOND);
+    pause_for(NS_PER_S);
     take_snapshot(on(1), "manual");
     OK(write_file(on(1), "old", 0, pattern(1, 4 << 20)));
     OK(snapshots_set_schedule(on(3), 2, 1));
-    pause_for(2 * HOUR + 60 * SECOND);
+    pause_for(2 * HOUR + 60 * NS_PER_S);
     EXPECT(count_of_kind(FS_SNAPSHOT_HOURLY) == 2 && count_of_kind(FS_SNAPSHOT_DAILY) == 1 && !world.reports);
     const uint32_t newest = roster_cut(on(2)->roster);
     OK(path_remove(on(1), "old", false));
@@ -367,10 +367,10 @@ static void expire_when_unused(void)
     uint32_t epoch;
     OK(snapshot_create(on(3), "t", FS_SNAPSHOT_TEMPORARY, &epoch));
     OK(opener_open(on(3), ".snapshots/t", OPEN_READ, 0, NO_FENCE, &o));
-    pause_for(200 * SECOND);
+    pause_for(200 * NS_PER_S);
     EXPECT(count_of_kind(FS_SNAPSHOT_TEMPORARY) == 1);
     OK(opener_close(&o));
-    pause_for(80 * SECOND);
+    pause_for(80 * NS_PER_S);
     EXPECT(count_of_kind(FS_SNAPSHOT_TEMPORARY) == 0);
 }
 

@@ -109,7 +109,7 @@ void scenario_conversion(void)
         world.level = TABLES_LEVEL_NOW;
         world.nodes[1].disk.flushes_until_cut = flushes;
         for (int i = 0; i < 60 && on(1); i++)
-            pause_for(SECOND);
+            pause_for(NS_PER_S);
         world.level = 3;
         restart_after_cut(1);
         for (uint64_t i = 0; i < FILES; i++)
@@ -145,14 +145,14 @@ void scenario_conversion_in_turn(void)
     world.nodes[absent].disk.broken = !is_off;
     OK(write_file(on(writer), "missed", 0, pattern(2, 5300)));
     world.level = TABLES_LEVEL_NOW;
-    pause_for(100 * SECOND);
+    pause_for(100 * NS_PER_S);
     EXPECT(count_converted() == 0);
     world.nodes[absent].disk.broken = false;
     restart_after_cut(absent);
     for (uint64_t i = 0; count_converted() < 3; i++) {
         EXPECT(i < 1000);
         OK(write_file(on(writer), "busy", 0, pattern(i, 100)));
-        pause_for(SECOND / 10);
+        pause_for(NS_PER_S / 10);
     }
     await_health(on(writer));
     expect_file(on(absent), "file", pattern(1, 70000));
@@ -165,15 +165,15 @@ uint64_t reboot_missing_ten_files(void)
     struct fs_store_row sum;
     make_directory(on(1), "in");
     await_health(on(1));
-    pause_for(10 * SECOND);
+    pause_for(10 * NS_PER_S);
     power_off(3);
     for (uint64_t i = 0; i < 10; i++)
         OK(write_file(on(1), file_name("missed", i).text, 0, pattern(i, 14000)));
-    pause_for(20 * SECOND);
+    pause_for(20 * NS_PER_S);
     uint64_t started = host_now(), operations = world.messages + world.transfers;
     power_on(3);
     do
-        pause_for(SECOND);
+        pause_for(NS_PER_S);
     while (status_of(on(1), &sum).health != FS_HEALTHY);
     operations = world.messages + world.transfers - operations;
     host_log(on(1), "healthy after %lu messages and transfers", operations);
@@ -189,7 +189,7 @@ void scenario_repair_cost(void)
     OK(make_directory(on(1), "in"));
     for (uint64_t i = 0; i < 600; i++)
         OK(write_file(on(1), file_name("file", i).text, 0, pattern(i, 100)));
-    EXPECT(reboot_missing_ten_files() < 10 * SECOND);
+    EXPECT(reboot_missing_ten_files() < 10 * NS_PER_S);
 }
 
 static uint64_t bytes_per_small_write(struct opener *o, struct array *expected, bool appends)
@@ -204,7 +204,7 @@ static uint64_t bytes_per_small_write(struct opener *o, struct array *expected, 
         OK(opener_write(o, offset, data, NO_ORIGIN));
         OK(opener_sync(o));
     }
-    pause_for(2 * SECOND);
+    pause_for(2 * NS_PER_S);
     uint64_t each = (world.nodes[2].disk.written_bytes - before) / WRITES;
     host_log(on(2), "%lu bytes written for each %s", each, appends ? "append" : "overwrite");
     return each;
@@ -252,7 +252,7 @@ void scenario_missed_deletion(void)
         } else {
             restart_after_cut(1);
         }
-        pause_for(150 * SECOND);
+        pause_for(150 * NS_PER_S);
         status_of(on(2), &sum);
         EXPECT(sum.chunks == 0);
     }

@@ -82,7 +82,7 @@ static void lose_the_commit(void)
     lateness = DEADLINE_NEVER;
     for (uint64_t tasks = below(3); tasks; tasks--)
         spawn(on(WRITER), change_task);
-    pause_for(below(2 * SECOND));
+    pause_for(below(2 * NS_PER_S));
     restart_writer();
     expect_and_remove(true);
     path_remove(on(1), "from/other", false);
@@ -99,10 +99,10 @@ static void delay_an_intent(void)
     prepare();
     late_id = id_of(on(WRITER), below(2) ? "from" : "from/file");
     const bool dies = below(2);
-    lateness = dies && below(2) ? DEADLINE_NEVER : below(RPC_PATIENCE - SECOND);
+    lateness = dies && below(2) ? DEADLINE_NEVER : below(RPC_PATIENCE - NS_PER_S);
     outcome = E_AGAIN;
     spawn(on(WRITER), rename_task);
-    pause_for(SECOND / 2);
+    pause_for(NS_PER_S / 2);
     if (dies)
         restart_writer();
     const bool was_seen = id_of(on(2), "to/file");

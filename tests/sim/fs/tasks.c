@@ -7,8 +7,8 @@
 #define STACK_BYTES   (256u << 10)
 #define SLEEPERS_MAX  (1u << 15)
 #define EVENT_BUCKETS 4093u
-#define TICK          (20 * MILLISECOND)
-#define TIME_LIMIT    (SECOND * 20000)
+#define TICK          (20 * NS_PER_MS)
+#define TIME_LIMIT    (NS_PER_S * 20000)
 
 struct task {
     struct fs *fs;
@@ -30,7 +30,7 @@ static uint64_t wake_times[SLEEPERS_MAX];
 static uint16_t winners[2 * SLEEPERS_MAX];
 static uint32_t sleeper_count, leaves;
 static struct task *current;
-static uint64_t now = SECOND, random_state;
+static uint64_t now = NS_PER_S, random_state;
 
 uint64_t host_memory_bytes(void)
 {
@@ -67,13 +67,13 @@ void deliver(struct fs *fs, struct envelope *envelope)
 
 uint64_t host_calendar_time(void)
 {
-    return now + world.calendar_offset + 1700000000 * SECOND;
+    return now + world.calendar_offset + 1700000000 * NS_PER_S;
 }
 
 struct host_clocks host_clocks(struct fs *fs)
 {
     return (struct host_clocks){now - world.nodes[machine_of(fs->node)].paused_time,
-                                (now + machine_of(fs->node) * SECOND / 7) / SECOND};
+                                (now + machine_of(fs->node) * NS_PER_S / 7) / NS_PER_S};
 }
 
 void host_copy(void *to, struct slice from)
@@ -83,7 +83,7 @@ void host_copy(void *to, struct slice from)
 
 uint64_t host_checksum(struct slice bytes)
 {
-    pause_for(MILLISECOND / 100);
+    pause_for(NS_PER_MS / 100);
     return checksum(bytes, 0);
 }
 

@@ -66,7 +66,7 @@ static void restart(uint32_t node)
 {
     power_off(node);
     power_on(node);
-    pause_for(SECOND);
+    pause_for(NS_PER_S);
     open_on(node);
 }
 
@@ -184,14 +184,14 @@ static void write_task(struct fs *fs)
 static void late_permit_loses_no_write(void)
 {
     begin_case(1);
-    answer_delay = PATIENCE - SECOND;
+    answer_delay = PATIENCE - NS_PER_S;
     spawn(on(2), write_task);
-    pause_for(SECOND);
+    pause_for(NS_PER_S);
     cut_link(1, 3, true);
     sync_on(3, 0, "other");
     EXPECT(!openers[2].position);
     while (!openers[2].position)
-        pause_for(SECOND);
+        pause_for(NS_PER_S);
     end_case("later");
 }
 
@@ -278,7 +278,7 @@ static void idle_writer_is_tidied(void)
     sync_on(2, 0, "idle");
     pause_for(4 * PATIENCE);
     OK(write_file(on(1), "other", 0, text("x")));
-    pause_for(SECOND);
+    pause_for(NS_PER_S);
     EXPECT(!on(1)->order->permit_tables.count);
     end_case("idle");
 }
@@ -298,7 +298,7 @@ static void keep_old_permit(void)
 
 static void old_permit_misleads_no_call(void)
 {
-    struct file_attributes attributes = {.modified_ns = SECOND};
+    struct file_attributes attributes = {.modified_ns = NS_PER_S};
     begin_case(1);
     keep_old_permit();
     OK(opener_truncate(&openers[2], 2, NO_ORIGIN));
@@ -308,7 +308,7 @@ static void old_permit_misleads_no_call(void)
     OK(opener_change(&openers[2], CHANGE_MODIFIED, &attributes, (struct writer){0}, NULL));
     end_case("second");
     OK(path_describe(on(1), "file", &attributes));
-    EXPECT(attributes.modified_ns == SECOND);
+    EXPECT(attributes.modified_ns == NS_PER_S);
     for (uint32_t by_path = 0; by_path < 2; by_path++) {
         begin_case(1);
         keep_old_permit();
@@ -334,7 +334,7 @@ static void restart_continues_terms(bool loses_writer)
     restart(1);
     pause_for(PATIENCE);
     OK(write_file(on(3), "other", 0, text("y")));
-    pause_for(SECOND);
+    pause_for(NS_PER_S);
     OK(opener_attributes(&openers[3], &attributes));
     EXPECT(term_now() == FIRST_TERM);
     if (loses_writer) {
@@ -359,7 +359,7 @@ static void restart_awaits_slow_writer(bool is_busy)
         stalled_until = host_now() + SILENCE;
     restart(1);
     OK(write_file(on(3), "other", 0, text("y")));
-    pause_for(SECOND);
+    pause_for(NS_PER_S);
     sync_on(3, 0, "new");
     end_case("newer");
 }

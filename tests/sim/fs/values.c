@@ -52,7 +52,7 @@ static void earlier_append_keeps_later_times(void)
     begin_case(NO_BYTES);
     struct opener o = open_on(2, OPEN_WRITE | OPEN_APPEND);
     append(&o, "two");
-    pause_for(SECOND / 5);
+    pause_for(NS_PER_S / 5);
     OK(write_file(on(1), "file", OPEN_APPEND, text("one")));
     const struct file_attributes before = describe();
     OK(opener_close(&o));
@@ -73,10 +73,10 @@ static void times_follow_only_the_date_back(uint64_t step_back, bool follows)
 
 static void write_replaces_time_in_the_future(void)
 {
-    const struct file_attributes soon = {.modified_ns = host_calendar_time() + 100 * SECOND};
+    const struct file_attributes soon = {.modified_ns = host_calendar_time() + 100 * NS_PER_S};
     begin_case(NO_BYTES);
     OK(path_change(on(1), ADMIN, "file", CHANGE_MODIFIED, &soon));
-    pause_for(soon.modified_ns - host_calendar_time() - SECOND);
+    pause_for(soon.modified_ns - host_calendar_time() - NS_PER_S);
     OK(write_file(on(2), "file", 0, text("two")));
     EXPECT(describe().modified_ns <= host_calendar_time());
 }
@@ -110,7 +110,7 @@ static void appends_know_their_offsets(bool syncs_first)
         for (; syncs_first && syncs_running < NODES; syncs_running++)
             spawn(on(1 + syncs_running), sync_task);
         while (syncs_running)
-            pause_for(MILLISECOND);
+            pause_for(NS_PER_MS);
         for (uint32_t node = 1; node <= NODES; node++)
             ends[node] = tell(&appenders[node]);
         for (uint32_t node = 1; node <= NODES; node++)
@@ -164,7 +164,7 @@ static void link_count_survives_lost_node(uint32_t accepts)
     accepts_left = accepts;
     world.delay_of = cut_power_after_accepts;
     spawn(on(2), remove_task);
-    pause_for(SECOND);
+    pause_for(NS_PER_S);
     world.delay_of = NULL;
     const bool is_removed = path_describe(on(1), "second", &(struct file_attributes){0}) == E_NO_ENTRY;
     EXPECT(describe().links == (is_removed ? 1 : 2));
@@ -208,7 +208,7 @@ static void removed_file_outlasts_cut_link(bool is_alone)
 
 static uint64_t delay_answers_to_reader(uint32_t from, const struct envelope *e)
 {
-    return e->node == 2 && e->header.op == RPC_REPLY && e->header.store ? SECOND : 0;
+    return e->node == 2 && e->header.op == RPC_REPLY && e->header.store ? NS_PER_S : 0;
 }
 
 static bool is_opening;
@@ -238,7 +238,7 @@ static void open_races_with_removal(uint64_t head_start)
     pause_for(head_start);
     OK(path_remove(on(3), "file", false));
     while (is_opening)
-        pause_for(SECOND);
+        pause_for(NS_PER_S);
     world.delay_of = NULL;
 }
 
@@ -298,7 +298,7 @@ static void removed_files_make_room_on_other_nodes(void)
     struct opener reader;
     OK(opener_open(on(1), "home/file", OPEN_READ, 0, NO_FENCE, &reader));
     OK(path_remove(on(1), "home/file", false));
-    pause_for(SECOND);
+    pause_for(NS_PER_S);
     OK(opener_close(&reader));
     OK(write_as(on(2), OWNER_ACCOUNT_FIRST, "home/file", 0, bytes));
 
@@ -316,8 +316,8 @@ void scenario_values(void)
 {
     start_cluster(NODES, 32 << 20, false);
     earlier_append_keeps_later_times();
-    times_follow_only_the_date_back(SECOND, false);
-    times_follow_only_the_date_back(60 * SECOND, true);
+    times_follow_only_the_date_back(NS_PER_S, false);
+    times_follow_only_the_date_back(60 * NS_PER_S, true);
     write_replaces_time_in_the_future();
     appends_know_their_offsets(false);
     appends_know_their_offsets(true);
@@ -329,7 +329,7 @@ void scenario_values(void)
         link_count_survives_lost_node(accepts);
     removed_file_outlasts_cut_link(false);
     removed_file_outlasts_cut_link(true);
-    for (uint64_t head_start = SECOND / 10; head_start < 3 * SECOND; head_start += SECOND / 2)
+    for (uint64_t head_start = NS_PER_S / 10; head_start < 3 * NS_PER_S; head_start += NS_PER_S / 2)
         open_races_with_removal(head_start);
     lost_lock_spares_others();
     removed_files_make_room_on_other_nodes();

@@ -224,7 +224,7 @@ static void reader_overtakes_close(void)
 
 static err_t set_time(struct opener *o)
 {
-    const struct file_attributes attributes = {.modified_ns = SECOND};
+    const struct file_attributes attributes = {.modified_ns = NS_PER_S};
     return opener_change(o, CHANGE_MODIFIED, &attributes, (struct writer){0}, NULL);
 }
 
@@ -236,7 +236,7 @@ static void time_outlasts_earlier_write(void)
     OK(set_time(&openers[3]));
     end_case(text("older"));
     OK(path_describe(on(1), "file", &attributes));
-    EXPECT(attributes.modified_ns == SECOND);
+    EXPECT(attributes.modified_ns == NS_PER_S);
 }
 
 static uint32_t pollers;
@@ -247,7 +247,7 @@ static void poll_task(struct fs *fs)
     struct file_attributes attributes;
     while (is_polled) {
         OK(opener_attributes(&openers[machine_of(fs->node)], &attributes));
-        pause_for(MILLISECOND / 10);
+        pause_for(NS_PER_MS / 10);
     }
     pollers--;
 }
@@ -264,12 +264,12 @@ static void pollers_leave_writes_buffered(void)
     for (uint32_t i = 0; i < WRITES; i++) {
         write_on(2, i, "x");
         expected[i] = 'x';
-        pause_for(MILLISECOND / 10);
+        pause_for(NS_PER_MS / 10);
     }
     EXPECT(openers[2].file->batches - batches < WRITES / 5); /* about 30, and 460 if readers do not rest */
     is_polled = false;
     while (pollers)
-        pause_for(SECOND);
+        pause_for(NS_PER_S);
     end_case(text(expected));
 }
 
@@ -283,13 +283,13 @@ static void write_older_task(struct fs *fs)
 static void recall_overtakes_permit(void)
 {
     begin_case();
-    answer_delay = SECOND / 2;
+    answer_delay = NS_PER_S / 2;
     spawn(on(2), write_older_task);
     while (!permit_call || answer_delay)
-        pause_for(MILLISECOND);
+        pause_for(NS_PER_MS);
     write_on(3, 0, "other");
     while (!openers[2].position)
-        pause_for(MILLISECOND);
+        pause_for(NS_PER_MS);
     write_on(3, 0, "newer");
     OK(opener_sync(&openers[3]));
     end_case(text("newer"));
@@ -310,7 +310,7 @@ static void arbiter_is_lost(bool returns_at_once, bool is_busy)
     if (is_busy)
         spawn(on(2), busy_task);
     else
-        stalled_until = host_now() + (returns_at_once ? SILENCE : 2 * SILENCE) - SECOND;
+        stalled_until = host_now() + (returns_at_once ? SILENCE : 2 * SILENCE) - NS_PER_S;
     power_off(1);
     if (returns_at_once)
         power_on(1);
@@ -372,7 +372,7 @@ static void call_needs_slow_writer(err_t (*call)(struct opener *o))
     world.nodes[2].lacks_raft = false;
     OK(read_file(on(1), "file", &seen));
     while (host_now() < stalled_until)
-        pause_for(SECOND);
+        pause_for(NS_PER_S);
     EXPECT(opener_sync(&openers[2]) == E_IO || seen.bytes);
     await_health(on(1));
     expect_file(on(1), "file", array_slice(&seen));
@@ -438,13 +438,13 @@ void scenario_write_order(void)
         OK(write_file(on(node), "own", 0, text("x")));
         OK(path_remove(on(node), "own", false));
     }
-    pause_for(SECOND); /* for the last closes to arrive */
+    pause_for(NS_PER_S); /* for the last closes to arrive */
     for (uint32_t node = 1; node <= NODES; node++)
         EXPECT(!on(node)->order->permit_tables.count);
     for (uint32_t i = 0; i < 4; i++)
         arbiter_is_lost(i & 1, i & 2);
     writer_is_lost();
-    writer_is_slow(SILENCE - SECOND / 2);
+    writer_is_slow(SILENCE - NS_PER_S / 2);
     writer_is_slow(PATIENCE * 3 / 4);
     call_needs_slow_writer(set_time);
     call_needs_slow_writer(describe_by_path);

@@ -114,7 +114,8 @@ static void year_task(struct fs *unused)
     const struct name *all = paths.at;
     const size_t count = paths.bytes / sizeof *all;
     world.server_bytes = SERVER_BYTES;
-    world.calendar_offset = end_s * SECOND - host_calendar_time() - 86400 * SECOND; /* the copy takes less than a day */
+    world.calendar_offset =
+        end_s * NS_PER_S - host_calendar_time() - 86400 * NS_PER_S; /* the copy takes less than a day */
     start_cluster(NODES, partition_bytes, false);
     for (uint32_t node = 1; node <= NODES; node++)
         insert_blank_disk(node);

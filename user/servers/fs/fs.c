@@ -3,7 +3,7 @@
 
 #include <base/format.h>
 
-#define SHORT_WAIT SECOND /* for a mutex, after which a call still makes its own attempt: the outage may be over */
+#define SHORT_WAIT NS_PER_S /* for a mutex, after which a call still makes its own attempt: the outage may be over */
 
 bool fs_has_level(struct fs *fs, uint32_t level)
 {
@@ -95,7 +95,7 @@ struct retry retry_for(uint64_t duration)
 bool retry_again(struct retry *retry)
 {
     if (retry->attempts++) {
-        const uint64_t pause = host_random() % (MILLISECOND << smaller(retry->attempts, 9)), now = host_now();
+        const uint64_t pause = host_random() % (NS_PER_MS << smaller(retry->attempts, 9)), now = host_now();
         pause_for(now < retry->deadline ? smaller(pause, retry->deadline - now) : pause);
     }
     return host_now() < retry->deadline;

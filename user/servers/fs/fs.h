@@ -7,7 +7,7 @@
 #include <base/hash_table.h>
 #include <base/levels.h>
 
-#define PATIENCE (20 * SECOND) /* until an operation without a quorum fails */
+#define PATIENCE (20 * NS_PER_S) /* until an operation without a quorum fails */
 
 /* Registers with fixed ids. */
 enum { ROOT_INODE = 1, ID_RANGES_REGISTER = 2, RENAME_REGISTER = 3 };

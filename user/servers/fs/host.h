@@ -8,10 +8,8 @@
 
 #include <abi/log_event.h>
 #include <abi/node_set.h>
+#include <base/time_units.h>
 #include <vfs/caches.h> /* which the machine supplies too */
-
-#define MILLISECOND 1000000ull
-#define SECOND      (1000 * MILLISECOND)
 
 #define DISK_TRANSFER_BYTES (1u << 20)
 

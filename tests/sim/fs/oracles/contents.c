@@ -348,7 +348,7 @@ void contents_check_times(struct observed_file *file, struct observed_call call,
         (found->modified_ns < file->times.modified_ns && !file->times.is_set_by_program && !are_times_set);
     if (is_comparable && is_older && !is_deleted(call.fs, file->id))
         violated("the times of a file never go back", "node %u sees older ones of inode %lx", call.fs->node, file->id);
-    if ((open && open->commit_at) || found->changed_ns > host_calendar_time() + SECOND)
+    if ((open && open->commit_at) || found->changed_ns > host_calendar_time() + NS_PER_S)
         return;
     if (!is_older || file->times.calendar_offset != world.calendar_offset) {
         file->times.modified_ns = found->modified_ns;

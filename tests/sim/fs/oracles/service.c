@@ -16,10 +16,10 @@
 #include "quorum/read_leases.h"
 #include "store/store.h"
 
-#define LONGEST_WAIT    (15 * SECOND) /* "several seconds", for one fault */
-#define LONGEST_FAILURE (30 * SECOND)
-#define LATEST_COMMIT   (5 * SECOND) /* "about a second" */
-#define LAGGARD_WAIT    (8 * SECOND) /* the same beside a node that lags or is lost */
+#define LONGEST_WAIT    (15 * NS_PER_S) /* "several seconds", for one fault */
+#define LONGEST_FAILURE (30 * NS_PER_S)
+#define LATEST_COMMIT   (5 * NS_PER_S) /* "about a second" */
+#define LAGGARD_WAIT    (8 * NS_PER_S) /* the same beside a node that lags or is lost */
 
 struct service {
     uint64_t troubled_at, slowed_at;
@@ -176,7 +176,7 @@ static bool has_late_commit(const struct fs *fs, uint64_t calm_time)
 static void expect_that(bool holds, const char *sentence, struct observed_call call)
 {
     if (!holds)
-        violated(sentence, "on node %u after %llu ms", call.fs->node, (true_now() - call.begun_at) / MILLISECOND);
+        violated(sentence, "on node %u after %llu ms", call.fs->node, (true_now() - call.begun_at) / NS_PER_MS);
 }
 
 /* A write under a quota may wait for the stores' first count (docs/operations/quotas.md). */

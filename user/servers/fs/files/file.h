@@ -12,7 +12,7 @@
 
 #define FILE_SIZE_KEPT      UINT64_MAX /* for file_resize and file_commit_chosen */
 #define OFFSET_UNKNOWN      UINT64_MAX
-#define WRITE_BACK_INTERVAL (SECOND / 2)
+#define WRITE_BACK_INTERVAL (NS_PER_S / 2)
 
 struct byte_range {
     uint32_t start, end;

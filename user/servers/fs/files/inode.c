@@ -7,7 +7,7 @@
 
 #define PARTS          (sizeof((struct inode *)0)->parts / sizeof(struct slice))
 #define REQUIRED_PARTS 5u
-#define CLOCK_SKEW_MAX (2 * SECOND) /* between two nodes, up to which no time of a file goes back */
+#define CLOCK_SKEW_MAX (2 * NS_PER_S) /* between two nodes, up to which no time of a file goes back */
 
 struct inode inode_new(uint32_t type, uint32_t mode)
 {

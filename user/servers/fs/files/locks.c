@@ -22,12 +22,12 @@
 
 #include <vfs/locks.h>
 
-#define LOCKS_MAX  256u               /* on one file */
-#define LISTED_MAX 64u                /* see above */
-#define DRAW_PAUSE (10 * MILLISECOND) /* for a change of the inode; see await_joint_entry */
-#define OWN_LOCKS  1u                 /* of those that the server may have: its lease */
-#define RETAINED   2u                 /* in place of a server, whose incarnation is odd. `opener` is the task */
-#define GUARD      1u                 /* in place of the node of a retained lock */
+#define LOCKS_MAX  256u             /* on one file */
+#define LISTED_MAX 64u              /* see above */
+#define DRAW_PAUSE (10 * NS_PER_MS) /* for a change of the inode; see await_joint_entry */
+#define OWN_LOCKS  1u               /* of those that the server may have: its lease */
+#define RETAINED   2u               /* in place of a server, whose incarnation is odd. `opener` is the task */
+#define GUARD      1u               /* in place of the node of a retained lock */
 
 struct lock_change {
     struct range_lock wanted;

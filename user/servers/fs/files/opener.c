@@ -10,7 +10,7 @@
 #include "quorum/lease.h"
 #include "store/chunks.h"
 
-#define CHANGE_TIME_STEP SECOND /* a change that sets nothing new moves the change time only by this much or more */
+#define CHANGE_TIME_STEP NS_PER_S /* a change that sets nothing new moves the change time only by this much or more */
 
 enum whence { FROM_START, FROM_POSITION, FROM_END };
 

@@ -23,7 +23,7 @@
 #include "quorum/handover.h"
 #include "quorum/ids.h"
 
-#define PENDING_PATIENCE  (2 * SECOND) /* before another server's transaction is aborted */
+#define PENDING_PATIENCE  (2 * NS_PER_S) /* before another server's transaction is aborted */
 #define DISTANT_REREADS   2u /* in which a nearer server usually replaces an intent; that takes seven round trips */
 #define CARRIED           UINT32_MAX /* as `old_bytes`: only one payload follows */
 #define CARRIED_BYTES_MAX (BODY_BYTES_MAX / 2)

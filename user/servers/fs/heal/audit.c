@@ -7,9 +7,9 @@
 #include "store/drives.h"
 #include "store/upkeep.h"
 
-#define FIRST_AUDIT    MINUTE
+#define FIRST_AUDIT    (S_PER_MINUTE * NS_PER_S)
 #define AUDIT_SLOWDOWN 4u
-#define SCRUB_INTERVAL (7 * 24 * 60 * MINUTE)
+#define SCRUB_INTERVAL (7 * S_PER_DAY * NS_PER_S)
 
 /* The calendar can be wrong, or not yet set. That delays a scrub by one interval at most. */
 void audit_take_notes(struct audit *a, const struct pass_notes *notes)

@@ -9,12 +9,12 @@
 
 #include <base/format.h>
 
-#define TICK             (2 * SECOND)
-#define REVIEW_INTERVAL  (30 * SECOND)
-#define REFRESH_INTERVAL (10 * SECOND)   /* of the roster, on a client whose requests fail */
-#define ABSENCE_LIMIT    (60 * SECOND)   /* after which a store's data is copied elsewhere */
-#define REBOOT_LIMIT     (1800 * SECOND) /* the same for a node that keeps its data */
-#define PARTNER_LIMIT    (8 * SECOND)    /* for one of two mirrored disks that fails in use; writes wait meanwhile */
+#define TICK             (2 * NS_PER_S)
+#define REVIEW_INTERVAL  (30 * NS_PER_S)
+#define REFRESH_INTERVAL (10 * NS_PER_S)   /* of the roster, on a client whose requests fail */
+#define ABSENCE_LIMIT    (60 * NS_PER_S)   /* after which a store's data is copied elsewhere */
+#define REBOOT_LIMIT     (1800 * NS_PER_S) /* the same for a node that keeps its data */
+#define PARTNER_LIMIT    (8 * NS_PER_S)    /* for one of two mirrored disks that fails in use; writes wait meanwhile */
 
 struct absence {
     uint64_t store, since;

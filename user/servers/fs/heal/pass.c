@@ -63,7 +63,8 @@ err_t pass_advance(struct sweep *s, struct sweep_state *position, struct pace *p
 void pass_await_leaders(const struct sweep *s)
 {
     uint64_t most_visited = 0;
-    for (uint64_t deadline = host_now() + PATIENCE; host_now() < deadline && !sweep_check_epoch(s); pause_for(SECOND)) {
+    for (uint64_t deadline = host_now() + PATIENCE; host_now() < deadline && !sweep_check_epoch(s);
+         pause_for(NS_PER_S)) {
         struct array survey = {0};
         uint64_t visited = 0;
         bool has_leader = false;

@@ -10,11 +10,11 @@
 #include "mappings/kept_states.h"
 
 #define BATCH_DELAY                                                                                                    \
-    (300 * MILLISECOND) /* a server of release 0.7 also needs it to register an open that raced with the unlink */
-#define RECHECK_DELAY      (5 * SECOND) /* for unlinked files that are still open */
-#define SERIES_GAP         (SECOND / 2) /* without a transaction, which ends a series */
-#define SERIES_DELAY       (5 * SECOND) /* for which the garbage of a series may wait */
-#define GROUP_REGISTERS    32u          /* that are deleted with one flush */
+    (300 * NS_PER_MS) /* a server of release 0.7 also needs it to register an open that raced with the unlink */
+#define RECHECK_DELAY      (5 * NS_PER_S) /* for unlinked files that are still open */
+#define SERIES_GAP         (NS_PER_S / 2) /* without a transaction, which ends a series */
+#define SERIES_DELAY       (5 * NS_PER_S) /* for which the garbage of a series may wait */
+#define GROUP_REGISTERS    32u            /* that are deleted with one flush */
 #define GROUP_TRANSACTIONS 16u
 
 static err_t delete_register(struct fs *fs, uint64_t id)

@@ -12,9 +12,9 @@
 #include "store/drives.h"
 #include "store/upkeep.h"
 
-#define FOLLOW_INTERVAL  (4 * SECOND)
+#define FOLLOW_INTERVAL  (4 * NS_PER_S)
 #define URGENT_RETRY_MAX (20 * SWEEP_RETRY_DELAY)
-#define SAVE_INTERVAL    (5 * SECOND)
+#define SAVE_INTERVAL    (5 * NS_PER_S)
 
 struct schedule {
     struct drive *drive;

@@ -5,9 +5,8 @@
 #include "store/replica.h"
 #include "store/store.h"
 
-#define MINUTE            (60 * SECOND)
-#define AUDIT_INTERVAL    (6 * 60 * MINUTE)
-#define SWEEP_RETRY_DELAY (3 * SECOND)
+#define AUDIT_INTERVAL    (6 * S_PER_HOUR * NS_PER_S)
+#define SWEEP_RETRY_DELAY (3 * NS_PER_S)
 #define NOTES_VERSION     1u
 
 /* A store first visits the objects that it leads, so that stores start on different ones. */

@@ -7,7 +7,7 @@
 #include "store/drives.h"
 #include "store/replica.h"
 
-#define UPGRADE_INTERVAL (5 * SECOND)
+#define UPGRADE_INTERVAL (5 * NS_PER_S)
 #define FAILURE_BACK_OFF 100u /* times the duration of a conversion that found no room */
 
 /* The node of such a member, or 0. */

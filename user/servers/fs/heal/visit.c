@@ -257,7 +257,7 @@ static void mend(struct fs *fs, struct noted noted)
 
 void mend_task(struct fs *fs, void *unused)
 {
-    for (;; pause_for(SECOND / 4)) {
+    for (;; pause_for(NS_PER_S / 4)) {
         while (!fs->mender->noted.bytes)
             host_wait(&fs->mender->damage, DEADLINE_NEVER);
         for (size_t i = 0; fs->roster && i < fs->mender->noted.bytes / sizeof(struct noted); i++)

@@ -417,7 +417,7 @@ static bool is_due_for_look(struct journal *j, uint64_t written_bytes, uint64_t 
     if (!(j->number & JOURNAL_OF_JOB) && j->kept_bytes + j->kept_before + kept_bytes < NOTICEABLE_BYTES)
         return false;
     j->allowance -= smaller(j->allowance, written_bytes + kept_bytes);
-    return !j->allowance || host_now() >= j->checked_at + SECOND;
+    return !j->allowance || host_now() >= j->checked_at + NS_PER_S;
 }
 
 err_t journal_watch_space(struct fs *fs, struct writer writer, uint64_t written_bytes, uint64_t kept_bytes)

@@ -13,7 +13,7 @@
 
 #include "files/file.h"
 
-#define RESTART_PATIENCE (60 * SECOND)
+#define RESTART_PATIENCE (60 * NS_PER_S)
 
 struct kept_state {
     struct kept_state *next;

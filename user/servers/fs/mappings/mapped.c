@@ -25,7 +25,7 @@
 #include <abi/sizes.h>
 
 #define PINNED_BLOCKS_MAX 4096u /* of one file; faults wait while they are committed */
-#define FOLLOW_PERIOD     (SECOND / 2)
+#define FOLLOW_PERIOD     (NS_PER_S / 2)
 #define PINNED_SHARE      16u /* of host_pages_bytes_max, likewise */
 
 /* Loops over the offsets of the block's pages that are in the mask. */
@@ -656,7 +656,7 @@ static void tend_if_idle(struct file *file, void *unused)
 static void tend_task(struct fs *fs, void *unused)
 {
     while (fs->mappings->count) {
-        pause_for(SECOND);
+        pause_for(NS_PER_S);
         files_visit_active(fs, tend_if_idle, NULL);
     }
     fs->mappings->is_tending = false;

@@ -4,7 +4,7 @@
 
 #include "files/opener.h"
 
-#define MAPPING_COMMIT_PERIOD (5 * SECOND)
+#define MAPPING_COMMIT_PERIOD (5 * NS_PER_S)
 
 /* The tenure of the node's lease, and file->foreign_edits, at one moment. */
 struct write_basis {

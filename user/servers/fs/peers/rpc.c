@@ -1,9 +1,9 @@
 /* Matches replies to calls, and passes requests up. A call to this node bypasses the network. */
 #include "peers/rpc.h"
 
-#define PING_INTERVAL (SECOND / 2)
-#define PEAK_MEMORY   (30 * SECOND) /* in which a peak falls to about a third */
-#define PEAK_MAX      SECOND        /* so that one pause is forgotten in about that time */
+#define PING_INTERVAL (NS_PER_S / 2)
+#define PEAK_MEMORY   (30 * NS_PER_S) /* in which a peak falls to about a third */
+#define PEAK_MAX      NS_PER_S        /* so that one pause is forgotten in about that time */
 
 struct peer *fs_peer(struct fs *fs, uint32_t node)
 {
@@ -161,8 +161,8 @@ static void note_reply(struct fs *fs, uint32_t node, uint64_t call)
     const uint64_t weight = taken < peer->round_trip ? 2 : 4;
     peer->round_trip = (peer->round_trip * (weight - 1) + taken) / weight;
     peer->timed_call = 0;
-    const uint64_t kept_ms = (PEAK_MEMORY - smaller(host_now() - peer->measured_at, PEAK_MEMORY)) / MILLISECOND;
-    peer->peak = larger(peer->peak * kept_ms / (PEAK_MEMORY / MILLISECOND), smaller(taken, PEAK_MAX));
+    const uint64_t kept_ms = (PEAK_MEMORY - smaller(host_now() - peer->measured_at, PEAK_MEMORY)) / NS_PER_MS;
+    peer->peak = larger(peer->peak * kept_ms / (PEAK_MEMORY / NS_PER_MS), smaller(taken, PEAK_MAX));
     peer->measured_at = host_now();
     if (taken > HEDGE_DELAY)
         peer->late_until = host_now() + PEAK_MEMORY;

@@ -11,8 +11,8 @@
 
 #include "peers/roster.h"
 
-#define RPC_PATIENCE (5 * SECOND)
-#define HEDGE_DELAY  (300 * MILLISECOND) /* the least patience, after which a read asks another replica */
+#define RPC_PATIENCE (5 * NS_PER_S)
+#define HEDGE_DELAY  (300 * NS_PER_MS) /* the least patience, after which a read asks another replica */
 
 struct envelope {
     struct envelope *next;

@@ -16,9 +16,9 @@
 
 #include "peers/rpc.h"
 
-#define GROUP_NODES    32u    /* consecutive numbers, so that the forwarders and their connections stay the same */
-#define RELAY_PATIENCE SECOND /* of a merger or a forwarder, for one server */
-#define POLL_INTERVAL  (300 * MILLISECOND) /* between polls, unless they are full */
+#define GROUP_NODES    32u      /* consecutive numbers, so that the forwarders and their connections stay the same */
+#define RELAY_PATIENCE NS_PER_S /* of a merger or a forwarder, for one server */
+#define POLL_INTERVAL  (300 * NS_PER_MS) /* between polls, unless they are full */
 
 /* The body of RPC_MERGE and RPC_FORWARD, followed by the items. `epoch` and `object` are those of the question. The
  * reply has the set of the servers that have answered, and then the items that any of them has repeated. */

@@ -16,9 +16,9 @@
 #include "store/drives.h"
 
 #define UPLOAD_TIME        (HEDGE_DELAY / 2)
-#define FETCHES_MAX        32u    /* beside the prefetches; the replies must fit the queue of the smallest peer */
-#define PREFETCH_KEPT      SECOND /* at least, so that many readers do not displace each other's */
-#define STRAGGLER_PATIENCE (2 * SECOND)
+#define FETCHES_MAX        32u      /* beside the prefetches; the replies must fit the queue of the smallest peer */
+#define PREFETCH_KEPT      NS_PER_S /* at least, so that many readers do not displace each other's */
+#define STRAGGLER_PATIENCE (2 * NS_PER_S)
 
 struct upload {
     struct upload *next;   /* of its owner */

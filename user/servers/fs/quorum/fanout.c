@@ -142,7 +142,7 @@ err_t fanout_wait_quorum(struct fanout *f)
         if (fanout_with(f, E_CONFLICT) || fanout_with(f, E_STALE_FENCE)) /* a retry may not need the silent one */
             deadline = smaller(deadline, fanout_expected(f) ? host_now() + fanout_patience(f) : 0);
         deadline = smaller(deadline, lost_at(f));
-    } while (fanout_wait(f, smaller(deadline, host_now() + SECOND)));
+    } while (fanout_wait(f, smaller(deadline, host_now() + NS_PER_S)));
     return fanout_with(f, E_FULL) && !fanout_with(f, E_CONFLICT) ? E_FULL : E_AGAIN;
 }
 

@@ -69,7 +69,7 @@ void lease_task(struct fs *fs, void *unused)
             host_log(fs, "this node's writes are fully fenced again");
         was_full = err == E_FULL || (err && was_full);
         if (err) {
-            host_wait(&fs->lease->changed, host_now() + (fs->lease->unavailable ? 5 * SECOND : SECOND / 5));
+            host_wait(&fs->lease->changed, host_now() + (fs->lease->unavailable ? 5 * NS_PER_S : NS_PER_S / 5));
             continue;
         }
         fs->lease->grant = grant;

@@ -4,8 +4,8 @@
 #include "quorum/lease.h"
 #include "quorum/register.h"
 
-#define CONFIRMATION_TIME (SECOND / 2)  /* in which a server that works gets to ask the lock service */
-#define SUSPICION_TIME    (2 * SILENCE) /* after the last probe */
+#define CONFIRMATION_TIME (NS_PER_S / 2) /* in which a server that works gets to ask the lock service */
+#define SUSPICION_TIME    (2 * SILENCE)  /* after the last probe */
 
 /* Blocks. */
 static err_t confirm_own_lease(struct fs *fs)

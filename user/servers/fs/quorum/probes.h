@@ -17,8 +17,8 @@
 
 #include "peers/rpc.h"
 
-#define SILENCE        (4 * SECOND)
-#define PROBE_INTERVAL SECOND
+#define SILENCE        (4 * NS_PER_S)
+#define PROBE_INTERVAL NS_PER_S
 
 /* As the `epoch` of RPC_RECALL_PERMITS. `object` is the register. */
 #define RECALL_PROBE 2u

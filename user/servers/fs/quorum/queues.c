@@ -5,8 +5,8 @@
 #define WAIT_LIMIT    (RPC_PATIENCE / 2) /* of one request */
 #define CHANGE_PHASES 5u                 /* that a change takes, each within the patience with a replica */
 #define STARVED_TIME  (PATIENCE / 2)
-#define KEEPER_TICK   (SECOND / 4)
-#define COURTESY      (3 * SECOND) /* for which an operation waits for starved servers, in all its queues */
+#define KEEPER_TICK   (NS_PER_S / 4)
+#define COURTESY      (3 * NS_PER_S) /* for which an operation waits for starved servers, in all its queues */
 #define MOVED_TIME    (PATIENCE / 2)
 #define PASSED_OVER   0u /* in place of the call that a server gives up */
 

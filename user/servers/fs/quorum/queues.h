@@ -20,7 +20,7 @@
 
 #include "quorum/register.h"
 
-#define FRONT_TIME (4 * SECOND) /* longer than a change takes on a loaded cluster */
+#define FRONT_TIME (4 * NS_PER_S) /* longer than a change takes on a loaded cluster */
 
 /* Those of one operation, which keeps them from one attempt to the next. Zeroed, it is in no queue. */
 struct queue_places {

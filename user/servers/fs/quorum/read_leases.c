@@ -25,9 +25,9 @@
 #include "quorum/register.h"
 #include "store/grantor.h"
 
-#define LEVEL_POLL (10 * SECOND)
+#define LEVEL_POLL (10 * NS_PER_S)
 
-_Static_assert(LEASE_GRANTED > LEASE_HELD_S * SECOND, "the holder's term ends before the grantor's");
+_Static_assert(LEASE_GRANTED > LEASE_HELD_S * NS_PER_S, "the holder's term ends before the grantor's");
 
 struct grantor {
     uint64_t serial, volume;
@@ -72,7 +72,7 @@ static bool is_in_lifetime(struct host_clocks start, struct host_clocks now)
 {
     if (!now.hardware_s || now.hardware_s - start.hardware_s >= LEASE_HELD_S)
         return false;
-    return now.monotonic - start.monotonic < LEASE_HELD_S * SECOND;
+    return now.monotonic - start.monotonic < LEASE_HELD_S * NS_PER_S;
 }
 
 bool leases_cover(struct fs *fs, const struct value *value, struct lease_moment now)
@@ -193,7 +193,7 @@ bool leases_confirm(struct fs *fs, const struct value *value)
 static struct grant_deadline until_end_of(const struct grantor *grantor, struct grant_deadline other)
 {
     const struct host_clocks start = grantor->renewed.clocks;
-    return (struct grant_deadline){smaller(start.monotonic + LEASE_HELD_S * SECOND, other.monotonic_ns),
+    return (struct grant_deadline){smaller(start.monotonic + LEASE_HELD_S * NS_PER_S, other.monotonic_ns),
                                    smaller(start.hardware_s + LEASE_HELD_S, other.hardware_s)};
 }
 

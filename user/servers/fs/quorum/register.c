@@ -406,7 +406,7 @@ static bool await_unclaimed(struct fs *fs, const struct proposal *batch, size_t 
             continue;
         if (host_now() >= *deadline && (*find_claim(fs, id))->lacks_quorum)
             return false;
-        host_wait(&fs->registers->unclaimed, larger(*deadline, host_now() + SECOND));
+        host_wait(&fs->registers->unclaimed, larger(*deadline, host_now() + NS_PER_S));
         *deadline = larger(*deadline, quorum_answered_at(fs, id) + PATIENCE);
         i = 0;
     }

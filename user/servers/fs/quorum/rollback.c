@@ -9,7 +9,7 @@
 #include "quorum/fanout.h"
 #include "store/store.h"
 
-#define STRAGGLER_DELAY (50 * MILLISECOND) /* beyond twice the time that the quorum took */
+#define STRAGGLER_DELAY (50 * NS_PER_MS) /* beyond twice the time that the quorum took */
 
 static bool survives_a_rollback(const struct fanout *f)
 {

@@ -56,7 +56,7 @@ static void join_task(void *unused)
         os_panic("fs: cannot start the task for scratch files");
     watched_resume(true);
     while (!the_fs.roster && roster_refresh(&the_fs) != E_NOT_FOUND)
-        pause_for(2 * SECOND);
+        pause_for(2 * NS_PER_S);
 }
 
 int main(void)

@@ -61,8 +61,8 @@ static void spilling_task(void *unused)
 {
     struct os_memory data;
     while (os_memory_create(SCRATCH_SLOT_BYTES, 0, &data) != E_OK)
-        pause_for(SECOND);
-    for (handle_t names;; pause_for(SECOND / 10)) {
+        pause_for(NS_PER_S);
+    for (handle_t names;; pause_for(NS_PER_S / 10)) {
         if (UNLOCKED(os_lookup("names", DEADLINE_NEVER, &names)) != E_OK)
             continue;
         while (serve_order(names, data) == E_OK) {

@@ -10,7 +10,7 @@
 #include "heal/heal.h"
 #include "server/name_space.h"
 
-#define SCAN_PAUSE     SECOND
+#define SCAN_PAUSE     NS_PER_S
 #define IDLE_FACTOR    9u /* a pause is at least so many times as long as the scan before it */
 #define MEMORY_SHARE   8u /* names take at most this fraction of the server's memory */
 #define SCANS_OF_SPLIT 3u /* the inode of a split directory changes only once a second */

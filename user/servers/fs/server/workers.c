@@ -21,7 +21,7 @@
 #define WORKERS_MAX        1024u
 #define FILE_PARTS         4u  /* of the pool, of which one file gets one */
 #define UNLOCKING_PARTS    16u /* the same, for the closes of rule 4 */
-#define WORKER_POLL        (MILLISECOND / 5)
+#define WORKER_POLL        (NS_PER_MS / 5)
 
 struct subject {
     uint32_t user;
@@ -107,7 +107,7 @@ void workers_await_abandoned(const struct request *own)
     workers_catch_up(DEADLINE_NEVER);
     for (const struct worker *w = pool; w < pool + workers; w++)
         while (w->request && !reply_wanted(w->request->reply))
-            pause_for(MILLISECOND);
+            pause_for(NS_PER_MS);
 }
 
 /* ---- admission ---- */

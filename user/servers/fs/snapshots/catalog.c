@@ -10,8 +10,8 @@
 #include "files/names/paths.h"
 #include "heal/heal.h"
 
-#define CUT_PATIENCE (3 * SECOND)
-#define CUT_POLL     (SECOND / 5) /* a node without a store is not told of new epochs */
+#define CUT_PATIENCE (3 * NS_PER_S)
+#define CUT_POLL     (NS_PER_S / 5) /* a node without a store is not told of new epochs */
 #define RANGES_MAX   (1u << 29)
 #define RANGES_SPARE (1u << 18) /* for the incremental backups that follow a restored one */
 

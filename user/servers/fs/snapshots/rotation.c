@@ -8,7 +8,7 @@
  *    newest, which would be taken again. */
 #include "snapshots/rotation.h"
 
-#define HOUR      (3600 * SECOND)
+#define HOUR      (3600 * NS_PER_S)
 #define SPARE_MAX 4u
 
 struct series {

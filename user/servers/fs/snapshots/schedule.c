@@ -9,9 +9,9 @@
 #include <base/format.h>
 #include <time.h>
 
-#define TICK         (5 * SECOND)
-#define RETRY_DELAY  (600 * SECOND)
-#define UNUSED_LIMIT (60 * SECOND)
+#define TICK         (5 * NS_PER_S)
+#define RETRY_DELAY  (600 * NS_PER_S)
+#define UNUSED_LIMIT (60 * NS_PER_S)
 
 struct unused {
     uint32_t epoch;
@@ -74,7 +74,7 @@ static const char *explain(err_t err)
 static void take_if_due(struct schedule *s, enum fs_snapshot_kind kind, bool has_room)
 {
     char name[FS_SNAPSHOT_NAME_MAX + 1];
-    const time_t now = (time_t)(host_calendar_time() / SECOND);
+    const time_t now = (time_t)(host_calendar_time() / NS_PER_S);
     struct tm t;
     uint32_t epoch;
     gmtime_r(&now, &t);

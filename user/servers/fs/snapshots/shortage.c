@@ -7,7 +7,7 @@
 #include "heal/heal.h"
 #include "snapshots/catalog.h"
 
-#define LASTING     (600 * SECOND)
+#define LASTING     (600 * NS_PER_S)
 #define SPARE_SHARE 100u /* of each store */
 #define SPARE_MAX   (1ull << 30)
 

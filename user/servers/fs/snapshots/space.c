@@ -11,8 +11,8 @@
 #include "snapshots/catalog.h"
 #include "store/drives.h"
 
-#define RETRY_DELAY (10 * SECOND)
-#define SWEEP_DELAY (SECOND / 2) /* for the catch-up of the new epoch, which copies back a half-deleted chunk */
+#define RETRY_DELAY (10 * NS_PER_S)
+#define SWEEP_DELAY (NS_PER_S / 2) /* for the catch-up of the new epoch, which copies back a half-deleted chunk */
 
 static err_t recall_kept_states(struct fs *fs, uint64_t inode)
 {

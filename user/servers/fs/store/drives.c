@@ -9,7 +9,7 @@
 #include "store/replica.h"
 #include "store/upkeep.h"
 
-#define SCAN_INTERVAL (10 * SECOND)
+#define SCAN_INTERVAL (10 * NS_PER_S)
 
 void drive_add(struct fs *fs)
 {

@@ -1,7 +1,7 @@
 #include "store/free_space.h"
 #include "store/scratch.h"
 
-#define WARNING_INTERVAL (SECOND / 10)
+#define WARNING_INTERVAL (NS_PER_S / 10)
 
 int64_t free_space_left(struct free_space space, enum consumer consumer)
 {

@@ -4,14 +4,14 @@
 #include "store/grantor.h"
 #include "store/drives.h"
 
-#define SETS_SHARE  32u           /* of the server's memory */
-#define REST_TIME   (10 * SECOND) /* of a holder that was slow to release a lease */
+#define SETS_SHARE  32u             /* of the server's memory */
+#define REST_TIME   (10 * NS_PER_S) /* of a holder that was slow to release a lease */
 #define SLOTS_MIN   16u
-#define CALLS_APART (1u << 24)      /* at most, to count as calls of one incarnation */
-#define IDLE_HOLDER (3600 * SECOND) /* after which it is forgotten */
+#define CALLS_APART (1u << 24)        /* at most, to count as calls of one incarnation */
+#define IDLE_HOLDER (3600 * NS_PER_S) /* after which it is forgotten */
 #define IDLE_IN_LARGE                                                                                                  \
-    (30 * SECOND) /* the same in a large cluster, so that a change recalls only the recent readers                     \
-                   */
+    (30 * NS_PER_S) /* the same in a large cluster, so that a change recalls only the recent readers                   \
+                     */
 
 /* A hash set with linear probing, at most half full. 0 is a free slot. */
 struct id_set {

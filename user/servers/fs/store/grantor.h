@@ -4,8 +4,8 @@
 #include "fs.h"
 
 #define LEASE_HELD_S   2u
-#define LEASE_GRANTED  (3 * SECOND) /* the difference allows for clocks of different speeds */
-#define EVERY_REGISTER 0u           /* as the id in a recall */
+#define LEASE_GRANTED  (3 * NS_PER_S) /* the difference allows for clocks of different speeds */
+#define EVERY_REGISTER 0u             /* as the id in a recall */
 
 struct granted_leases {
     struct array holders, recalls;

@@ -21,7 +21,7 @@
 #define PIECES_MIN       2u /* that a worker can coalesce */
 #define PIECES_MAX       (DISK_TRANSFER_BYTES / CHUNK_BYTES)
 #define FULL_WORKERS     4u
-#define AVOIDING_TIME    (600 * SECOND)
+#define AVOIDING_TIME    (600 * NS_PER_S)
 
 enum worker_state { WORKER_FREE, WORKER_GATHERING, WORKER_STARTED, WORKER_HAS_READ };
 

@@ -8,7 +8,7 @@
 #include "store/upkeep.h"
 
 #define RECENT_SLOTS  512u
-#define RECOUNT_DELAY (600 * SECOND) /* after a count that met an unreadable value */
+#define RECOUNT_DELAY (600 * NS_PER_S) /* after a count that met an unreadable value */
 
 struct sum {
     uint64_t first_replica;
@@ -170,7 +170,7 @@ void ledger_count_some(struct store *s)
     }
     if (rows.bytes < SCAN_BATCH * sizeof(struct listed))
         l->counted = UINT64_MAX;
-    l->step_at = host_now() + larger(host_now() - started, MILLISECOND);
+    l->step_at = host_now() + larger(host_now() - started, NS_PER_MS);
     array_free(&rows);
 }
 

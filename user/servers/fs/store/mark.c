@@ -19,10 +19,10 @@
 #include "store/drives.h"
 #include "store/store.h"
 
-#define QUIET_TIME    (SECOND / 10)
-#define MARK_COST     SECOND /* a node's marks are this far apart on average, to spare Raft */
+#define QUIET_TIME    (NS_PER_S / 10)
+#define MARK_COST     NS_PER_S /* a node's marks are this far apart on average, to spare Raft */
 #define MARK_BURST    8u
-#define MARK_INTERVAL (2 * SECOND)
+#define MARK_INTERVAL (2 * NS_PER_S)
 
 struct marked {
     uint64_t store, stamp;

@@ -15,8 +15,8 @@
 
 #define ATTEMPTS      8u
 #define BAD_SECTOR_AT 5u /* failures, each after a transfer elsewhere that succeeded */
-#define RETRY_DELAY   (2 * MILLISECOND)
-#define IDLE_TIME     (60 * SECOND) /* without a transfer, after which the disk gets a test read */
+#define RETRY_DELAY   (2 * NS_PER_MS)
+#define IDLE_TIME     (60 * NS_PER_S) /* without a transfer, after which the disk gets a test read */
 
 /* Reads into `to`, or writes from `from`. If both are NULL, it flushes. */
 static err_t use_disk(struct store *s, uint64_t offset, void *to, const void *from, size_t bytes)

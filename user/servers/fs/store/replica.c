@@ -16,12 +16,12 @@
 #include "store/upkeep.h"
 
 #define BATCH_REQUESTS   64u
-#define LINGER_TIME      (SECOND / 10)                /* for which a batch waits for a request that was announced */
+#define LINGER_TIME      (NS_PER_S / 10)              /* for which a batch waits for a request that was announced */
 #define BACKGROUND_MAX   32u                          /* requests that wait */
 #define FOREGROUND_RATIO 4u                           /* for each of the background */
 #define STEP_CALLS       (2ull * PAXOS_ACCEPTORS_MAX) /* between those of two adjacent changes, at most */
-#define REMOUNT_DELAY    SECOND
-#define REMOVAL_DELAY    (SECOND / 2)
+#define REMOUNT_DELAY    NS_PER_S
+#define REMOVAL_DELAY    (NS_PER_S / 2)
 
 struct replica {
     struct store store;

@@ -4,7 +4,7 @@
 #include "store/replica.h"
 
 #define RELEASED_SHARE   20u /* of a store; a checkpoint frees more than this before a slot is lent */
-#define REMOUNT_PATIENCE (5 * SECOND)
+#define REMOUNT_PATIENCE (5 * NS_PER_S)
 
 _Static_assert(SCRATCH_SLOT_BYTES == TRANSFER_BLOCKS * BLOCK_BYTES, "a slot is one transfer");
 

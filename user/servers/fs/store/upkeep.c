@@ -2,7 +2,7 @@
 #include "store/upkeep.h"
 #include "store/drives.h"
 
-#define AUDIT_REST (60 * SECOND)
+#define AUDIT_REST (60 * NS_PER_S)
 #define NOTED_MAX  1024u
 
 void sweep_request_in(struct drive *drive, enum sweep_kind kind)

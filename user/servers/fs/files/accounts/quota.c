@@ -17,11 +17,11 @@
 #include "files/accounts/space_share.h"
 #include "files/accounts/tally.h"
 
-#define LIMITS_LIFETIME   SECOND
-#define SHARE_LIFETIME    (5 * SECOND)
-#define COUNTING_PATIENCE (3 * SECOND)
-#define FIRST_PATIENCE    (60 * SECOND)
-#define FIRST_POLL        (SECOND / 4)
+#define LIMITS_LIFETIME   NS_PER_S
+#define SHARE_LIFETIME    (5 * NS_PER_S)
+#define COUNTING_PATIENCE (3 * NS_PER_S)
+#define FIRST_PATIENCE    (60 * NS_PER_S)
+#define FIRST_POLL        (NS_PER_S / 4)
 
 struct payer {
     struct payer *next;

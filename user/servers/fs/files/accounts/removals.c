@@ -3,7 +3,7 @@
 #include "quorum/broadcast.h"
 #include "quorum/garbage.h"
 
-#define REMOVAL_POLL (SECOND / 5)
+#define REMOVAL_POLL (NS_PER_S / 5)
 
 /* The removals of one payer within a REMOVAL_POLL. */
 struct removal {

@@ -17,8 +17,8 @@
 #include "quorum/garbage.h"
 
 #define UNCHECKED_BLOCKS 16u
-#define READING_LIFETIME (5 * SECOND)
-#define CALM_LIFETIME    (60 * SECOND)
+#define READING_LIFETIME (5 * NS_PER_S)
+#define CALM_LIFETIME    (60 * NS_PER_S)
 #define DEVIATIONS       4u                   /* of the number of chunks that a store gets */
 #define OVERHEAD_SHARE   64u                  /* of the free space, for the headers of chunks and their index */
 #define OVERHEAD_BYTES   (2ull * CHUNK_BYTES) /* for the inode and the manifest */

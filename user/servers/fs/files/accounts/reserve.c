@@ -11,7 +11,7 @@
 #include "quorum/survey.h"
 #include "store/upkeep.h"
 
-#define WARNING_LIFETIME (60 * SECOND)
+#define WARNING_LIFETIME (60 * NS_PER_S)
 
 void reserve_note_warning(struct fs *fs)
 {

@@ -16,9 +16,9 @@
 #include <base/shares.h>
 
 #define ROOMY_PERCENT      30u /* free, so that a server stops asking */
-#define EXEMPTION_LIFETIME SECOND
-#define PART_LIFETIME      (60 * SECOND)
-#define COUNTING_PATIENCE  SECOND
+#define EXEMPTION_LIFETIME NS_PER_S
+#define PART_LIFETIME      (60 * NS_PER_S)
+#define COUNTING_PATIENCE  NS_PER_S
 
 struct sharer {
     struct sharer *next;

@@ -10,7 +10,7 @@
 #include "fs.h"
 
 #define TOLERATED_PART  256u /* of a limit */
-#define ADDING_PATIENCE SECOND
+#define ADDING_PATIENCE NS_PER_S
 
 _Static_assert(sizeof(struct tally) == QUOTA_RESOURCES * sizeof(uint64_t), "a tally has each resource");
 

@@ -7,8 +7,8 @@
 #include "files/accounts/usage.h"
 #include "files/history/versions.h"
 
-#define ANSWER_PATIENCE (2 * SECOND)
-#define COUNTING_POLL   (SECOND / 10)
+#define ANSWER_PATIENCE (2 * NS_PER_S)
+#define COUNTING_POLL   (NS_PER_S / 10)
 #define ATTEMPTS_MAX    4u
 
 /* The logs and checkpoints of an account's jobs are the admin's, and have the account's group. */

@@ -15,7 +15,7 @@
 #include "quorum/ids.h"
 #include "quorum/lease.h"
 
-#define COMMIT_DELAY       SECOND
+#define COMMIT_DELAY       NS_PER_S
 #define BATCH_BYTES_MAX    (2u << 20) /* a node may always buffer this much */
 #define APPENDED_BYTES_MAX (448u << 10)
 

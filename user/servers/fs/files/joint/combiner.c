@@ -8,7 +8,7 @@
 #include "quorum/lease.h"
 
 #define COMBINERS_MAX     64u /* on a server; each is a task */
-#define IDLE_TIME         SECOND
+#define IDLE_TIME         NS_PER_S
 #define MEMORY_SHARE      8u /* of the server's memory, for offers */
 #define OFFERED_BYTES_MIN (4u << 20)
 

@@ -10,8 +10,8 @@
 
 #include <os/owners.h>
 
-#define SETTLINGS_MAX 32u         /* in one task, so that the doubts of other users get their turn */
-#define CLAIM_POLL    MILLISECOND /* while this server changes the directory itself */
+#define SETTLINGS_MAX 32u       /* in one task, so that the doubts of other users get their turn */
+#define CLAIM_POLL    NS_PER_MS /* while this server changes the directory itself */
 
 struct step {
     struct vfs_node directory;

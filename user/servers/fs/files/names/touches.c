@@ -3,7 +3,7 @@
 #include "files/inode.h"
 #include "quorum/queues.h"
 
-#define QUIET_TIME SECOND
+#define QUIET_TIME NS_PER_S
 
 struct touch {
     uint64_t directory, changed_ns, due_at;

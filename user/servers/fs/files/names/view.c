@@ -241,7 +241,7 @@ static err_t queue_for_changed(struct view *view)
 
 static bool touch_at_once(struct fs *fs, struct inode *directory)
 {
-    if (host_calendar_time() / SECOND == directory->fields.modified_ns / SECOND)
+    if (host_calendar_time() / NS_PER_S == directory->fields.modified_ns / NS_PER_S)
         return false;
     if (handover_request(fs, directory->value) != E_OK)
         return false;

@@ -4,10 +4,10 @@
 #include "quorum/lease.h"
 
 #define RANGES_MAX     256u /* of one server in one file; the last one then grows, and causes a recall */
-#define READER_SILENCE (PERMIT_TIME + SECOND) /* after which a reader has usually stopped using its permit */
-#define LEAST_PATIENCE SECOND                 /* for any answer, since a new term costs more than a short wait */
-#define RESTART_TIME   (PATIENCE + SILENCE)   /* after which no write under an unlisted permit is worth a recall */
-#define IDLE_TIME      (3 * PATIENCE)         /* after which a server that has not closed the file is recalled */
+#define READER_SILENCE (PERMIT_TIME + NS_PER_S) /* after which a reader has usually stopped using its permit */
+#define LEAST_PATIENCE NS_PER_S                 /* for any answer, since a new term costs more than a short wait */
+#define RESTART_TIME   (PATIENCE + SILENCE)     /* after which no write under an unlisted permit is worth a recall */
+#define IDLE_TIME      (3 * PATIENCE)           /* after which a server that has not closed the file is recalled */
 
 struct permit_holder {
     uint32_t node;

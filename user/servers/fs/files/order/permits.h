@@ -27,7 +27,7 @@
 #include "files/order/terms.h"
 #include "quorum/probes.h"
 
-#define PERMIT_TIME (2 * SECOND)
+#define PERMIT_TIME (2 * NS_PER_S)
 
 /* Within the server, the error of a commit whose permit was of an earlier term. It has not taken effect. */
 #define TERM_ENDED E_NO_SESSION

@@ -3,7 +3,7 @@
 #include "quorum/broadcast.h"
 #include "quorum/lease.h"
 
-#define RECALL_INTERVAL (5 * SECOND) /* between two attempts to recall the permits of earlier runs */
+#define RECALL_INTERVAL (5 * NS_PER_S) /* between two attempts to recall the permits of earlier runs */
 
 struct arbitration arbitration_of(const struct inode *inode)
 {

@@ -36,7 +36,7 @@ void cluster_await_membership(void)
 {
     handle_t cluster = os_startup_handle(STARTUP_CLUSTER);
     while (UNLOCKED(cluster_wait_state(cluster, DEADLINE_NEVER, CLUSTER_MEMBER, NULL)) || learn_own_number())
-        pause_for(2 * SECOND);
+        pause_for(2 * NS_PER_S);
 }
 
 static err_t read_nodes(struct array *rows)

@@ -20,7 +20,7 @@
 #define HANDSHAKES_MIN         32u
 #define BYTES_PER_HANDSHAKE    (2u << 20) /* of the server's memory; its buffers and its stack take an eighth of that */
 #define BACKLOG                (2 * CLUSTER_NODES_MAX)
-#define REDIAL_DELAY           (SECOND / 4)
+#define REDIAL_DELAY           (NS_PER_S / 4)
 #define IDLE_LIMIT             (3 * PATIENCE) /* longer than any call waits */
 
 struct connection {
@@ -81,7 +81,7 @@ static void send_task(void *argument)
 static void apply_back_pressure(struct drive *drive)
 {
     if (drive->replica.inbox.bytes > inbox_bytes_max() && !drive->replica.is_congested) {
-        const uint64_t deadline = host_now() + SECOND;
+        const uint64_t deadline = host_now() + NS_PER_S;
         while (drive->replica.inbox.bytes > inbox_bytes_max() && host_now() < deadline)
             host_wait(&drive->replica.drained, deadline);
     }
@@ -301,7 +301,7 @@ static err_t accept_one(handle_t listener)
 /* Starts over when the network server restarts. */
 void transport_listen(void *unused)
 {
-    for (err_t err = E_OK; err != E_NOT_FOUND; pause_for(SECOND)) {
+    for (err_t err = E_OK; err != E_NOT_FOUND; pause_for(NS_PER_S)) {
         handle_t listener = HANDLE_NONE;
         for (err = UNLOCKED(open_listener(&listener)); !err;)
             err = accept_one(listener);

@@ -48,7 +48,7 @@ static err_t serve_fault(struct fault_loop *loop, const struct page_fault *fault
 static void tend_task(void *unused)
 {
     do {
-        pause_for(SECOND);
+        pause_for(NS_PER_S);
         cache_table_sweep(&private_maps, host_now(), 0, private_tend);
         cache_table_sweep(&shared_maps, host_now(), 0, shared_tend);
     } while (cache_table_count(&private_maps) || cache_table_count(&shared_maps));

@@ -11,9 +11,9 @@
 
 #include <os/startup.h>
 
-#define LEAST_BYTES (8u << 20)    /* that are kept */
-#define SPARE_SHARE 8u            /* of the node's memory, which pinning leaves free */
-#define LINGER      (10 * SECOND) /* for which an unused copy awaits the next exec */
+#define LEAST_BYTES (8u << 20)      /* that are kept */
+#define SPARE_SHARE 8u              /* of the node's memory, which pinning leaves free */
+#define LINGER      (10 * NS_PER_S) /* for which an unused copy awaits the next exec */
 
 struct private_map {
     struct cache_entry cache; /* its key is the inode */
@@ -171,7 +171,7 @@ err_t private_fault(const struct page_fault *fault)
         return E_GONE;
     err_t err = E_IO;
     m->cache.holds++;
-    for (struct retry retry = retry_for(PAGER_PATIENCE_S * SECOND);
+    for (struct retry retry = retry_for(PAGER_PATIENCE_S * NS_PER_S);
          err == E_IO && cache_entry_is_mapped(&m->cache) && retry_again(&retry);)
         err = supply_block(m, fault->offset - fault->offset % CHUNK_BYTES, false);
     m->cache.holds--;

@@ -188,7 +188,7 @@ static err_t try_fault(const struct page_fault *fault)
 err_t shared_fault(const struct page_fault *fault)
 {
     err_t err = try_attach(fault->memory);
-    for (struct retry retry = retry_for(PAGER_PATIENCE_S * SECOND);
+    for (struct retry retry = retry_for(PAGER_PATIENCE_S * NS_PER_S);
          (err == E_IO || err == E_NO_MEMORY) && retry_again(&retry);)
         err = try_attach(fault->memory);
     TRY(err);

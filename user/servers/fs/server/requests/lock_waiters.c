@@ -12,7 +12,7 @@
 
 #define BYTES_FOR_A_WAITER (48u << 10) /* of the server's memory, since each may need a task */
 #define QUEUED_FLOCKS      64u         /* half of the lock requests that every process may have */
-#define POLL_MAX           (400 * MILLISECOND)
+#define POLL_MAX           (400 * NS_PER_MS)
 
 struct waiter {
     struct waiter *next;
@@ -119,7 +119,7 @@ static void watch_task(void *unused)
 /* A flock waits inside opener_lock. A byte range is tried again at growing intervals. */
 static err_t acquire(struct waiter *w)
 {
-    for (uint64_t delay = 10 * MILLISECOND; reply_wanted(w->reply); delay = smaller(2 * delay, POLL_MAX)) {
+    for (uint64_t delay = 10 * NS_PER_MS; reply_wanted(w->reply); delay = smaller(2 * delay, POLL_MAX)) {
         struct opener *o = badge_opener(w->badge);
         const err_t err = opener_lock(o, &w->lock, LOCK_QUEUE, w->task);
         const bool awaits_room = err == E_FULL && !w->is_alone && (!w->is_first || o->file->inode.locks.bytes);

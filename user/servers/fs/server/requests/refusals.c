@@ -7,9 +7,9 @@
 #include <os/shortages.h>
 
 #define READINGS_IN_A_GAP 40u /* a refusal takes two */
-#define GAP_MIN           (5 * MILLISECOND)
-#define GAP_MAX           (200 * MILLISECOND)
-#define QUEUE_TIME        (5 * SECOND) /* a longer queue gets shorter gaps */
+#define GAP_MIN           (5 * NS_PER_MS)
+#define GAP_MAX           (200 * NS_PER_MS)
+#define QUEUE_TIME        (5 * NS_PER_S) /* a longer queue gets shorter gaps */
 
 struct refused_user {
     struct hash_link link; /* its hash is the user */

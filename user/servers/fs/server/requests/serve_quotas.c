@@ -90,7 +90,7 @@ static err_t on_usage(struct request *r, const struct quotas_usage_in *in, struc
     if (err)
         return err == E_NOT_FOUND ? E_OK : E_IO;
     const uint32_t last = in->first < GROUP_ID_FIRST ? GROUP_ID_FIRST - 1 : GROUP_ID_LAST;
-    err = usage_read(&the_fs, (struct user_range){in->first, last}, SECOND, &charges);
+    err = usage_read(&the_fs, (struct user_range){in->first, last}, NS_PER_S, &charges);
     EACH (const struct charge, charge, charges) {
         struct quota_usage row = {charge->user, .limits = {QUOTA_NONE, QUOTA_NONE}};
         memcpy(row.used, charge->amounts, sizeof row.used);

@@ -9,7 +9,7 @@
 #include <abi/saved.h>
 #include <os/capture.h>
 
-#define USE_PATIENCE (5 * SECOND) /* for which an undo waits until another program is done with a file */
+#define USE_PATIENCE (5 * NS_PER_S) /* for which an undo waits until another program is done with a file */
 
 static bool is_on_file(const struct request *r)
 {

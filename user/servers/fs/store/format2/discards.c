@@ -5,8 +5,8 @@
 #include <abi/hardware.h>
 
 #define BATCH_SLOTS 16u /* the fewest that are worth a batch, or a checkpoint */
-#define BATCH_DELAY (10 * SECOND)
-#define STEP_TIME   (10 * MILLISECOND) /* after which no further discard begins before a rest */
+#define BATCH_DELAY (10 * NS_PER_S)
+#define STEP_TIME   (10 * NS_PER_MS) /* after which no further discard begins before a rest */
 #define REST_FACTOR 3u
 #define NOTES_SHARE 32u /* of the drive's memory; further notes are dropped */
 #define NOTES_BYTES (SLOTS_PER_PAGE / 8)
