@@ -100,9 +100,11 @@ def test_syslog_gets_the_log_and_the_events(cluster, syslog, tmp_path):
     """The number in front is 24 plus the severity. The kernel's test program faults when a shell starts it."""
     shell(cluster, "log_line '*** cannot fail <2>'")
     ok(cluster.ssh(1, "log_line naïve"))
-    assert Visitor(cluster, tmp_path)("true").returncode == 255
+    stranger = Visitor(cluster, tmp_path)
+    assert stranger("true").returncode == 255
+    ok(cluster.ssh(1, "access add-key bea", stranger.public))
     assert "fault" in cluster.exec(1, "/test/test_basic").text
-    wanted = {r"<30>1 20[23]\d-\S+Z \S+ shoal - log - clock: TSC", r"<29>1 \S+ node1 shoal - event - kind=admin .*add-key ann",
+    wanted = {r"<30>1 20[23]\d-\S+Z \S+ shoal - log - clock: TSC", r"<29>1 \S+ node1 shoal - event - kind=admin .*add-key bea",
               r"<30>1 \S+ \S+ shoal - count - messages=[1-9]\d*$",
               r"<29>1 .* log - log_line: \*\*\* cannot fail <2>$", r"<28>1 .* log - ssh: refused key",
               r"<29>1 .* log - \ufefflog_line: naïve$",
