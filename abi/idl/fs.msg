@@ -63,3 +63,6 @@ op scrubbing 13 "Whether a store that is up has yet to finish a scrub. `status` 
   fail E_IO
 
 op await_end 14 "Never answered, so the call ends when the server does. A later call displaces it"
+
+op counters 15 "What this node's server has counted since it started. Asks no other node"
+  out u64 permit_requests

@@ -17,6 +17,7 @@
 #include <control/processes.h>
 #include <control/quotas.h>
 #include <control/storage.h>
+#include <idl/fs.h>
 #include <idl/lease.h>
 #include <idl/net.h>
 #include <images/store.h>
@@ -135,6 +136,7 @@ err_t net_bond(handle_t service, uint64_t deadline, char *mode_out, void *links_
     memcpy(links_out, links, sizeof links);
     return E_OK;
 }
+err_t fs_counters(handle_t service, uint64_t deadline, uint64_t *permit_requests_out) { *permit_requests_out = 12; return E_OK; }
 err_t control_clock_read(handle_t cluster, uint32_t node, uint32_t samples, struct control_clock *clock) { return E_OK; }
 void control_event_report(handle_t cluster, const char *actor, uint32_t node, const char *text) { snprintf(world->event, sizeof world->event, "%s %s", actor, text); }
 void control_event_report_command(uint32_t node, int argc, char *const *argv) {}

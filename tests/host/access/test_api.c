@@ -191,6 +191,7 @@ static void test_metrics_escape_their_labels(void)
 static void test_metrics_show_a_bond(void)
 {
     CHECK_EQUAL(request(user, "GET /metrics?local=1", ""), 200);
+    CHECK(strstr(response.body, "\nshoal_fs_permit_requests_total 12\n"));
     CHECK(strstr(response.body, "\nshoal_bond_links_up 1\n"));
     CHECK(strstr(response.body, "\nshoal_bond_link_up{nic=\"\",mac=\"c2:00:00:00:00:00\"} 0\n"));
     CHECK(strstr(response.body, "\nshoal_bond_link_partner_info{nic=\"igb0\",mac=\"a2:00:00:00:00:00\","

@@ -63,6 +63,13 @@ def test_nodes_and_metrics(api):
     assert samples(api)["shoal_raft_commit_index",] >= revision
 
 
+def test_a_write_to_another_nodes_file_counts_as_a_request_for_a_permit(cluster, api):
+    ok(cluster.ssh(2, "until echo one >/data/counted; do sleep 1; done"))
+    before = samples(api)["shoal_fs_permit_requests_total",]
+    shell(cluster, "echo two >>/data/counted")
+    assert samples(api)["shoal_fs_permit_requests_total",] > before
+
+
 @pytest.mark.gate
 def test_keys_keep_any_name_and_value(api, user):
     path, value = "/v1/keys/k/" + quote(AWKWARD), bytes(range(256)) * 256

@@ -12,6 +12,7 @@
 #include <control/node.h>
 #include <control/nodes.h>
 #include <control/overdue.h>
+#include <idl/fs.h>
 #include <idl/net.h>
 #include <math.h>
 #include <os/service.h>
@@ -143,6 +144,20 @@ static void write_bond(struct page *p)
     if (net_bond(net, api_deadline(), mode, links, sizeof links, &bytes) == E_OK)
         write_links(p, links, links + bytes / sizeof *links);
     os_handle_close(net);
+}
+
+/* A file server that is starting or stuck must not hold up the node's other series. */
+static void write_fs_counters(struct page *p)
+{
+    const uint64_t deadline = os_deadline_ms(MS_PER_S);
+    uint64_t permit_requests;
+    handle_t server;
+    if (os_lookup("fs", deadline, &server) != E_OK)
+        return;
+    if (fs_counters(server, deadline, &permit_requests) == E_OK)
+        METRIC(p, "fs_permit_requests_total", permit_requests,
+               "Requests of this node for a permit to use a file in /data.");
+    os_handle_close(server);
 }
 
 static void write_raft(struct page *p, const struct cluster_status *s)
@@ -483,6 +498,7 @@ void api_metrics(struct exchange *x)
     write_clock(&p, x->cluster);
     write_from(&p, x->cluster, list_own_disks, write_disks);
     write_bond(&p);
+    write_fs_counters(&p);
     write_raft(&p, &status);
     if (local)
         return;

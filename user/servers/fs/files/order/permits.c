@@ -103,6 +103,7 @@ static err_t ask(struct file *file, struct arbitration known, struct permit_requ
     request.is_closing = known.is_closing;
     struct buffer *body = buffer_join(SLICE_OF(request), NO_BYTES);
     const struct rpc_header header = {.op = RPC_PERMIT, .object = file->id};
+    fs->order->requests++;
     rpc_start(fs, &call, &answered, permits->arbiter, header, body);
     const err_t err = await_arbiter(fs, &call, header, body);
     const struct slice answer = buffer_slice(call.reply);

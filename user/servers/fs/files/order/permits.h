@@ -86,7 +86,8 @@ struct permit {
 };
 
 struct write_order {
-    uint32_t recalls;                /* This many recalls have arrived, for all files together. */
+    uint64_t requests; /* This server has asked for a permit this often. Only the metrics use it. */
+    uint32_t recalls; /* It counts the recalls of all files, so that an opener notices one that came while it waited. */
     struct hash_table permit_tables; /* The key is the file's id. */
     uint64_t tidy_at; /* From this time on, a request has the tables tidied. It is DEADLINE_NEVER during that work. */
 };

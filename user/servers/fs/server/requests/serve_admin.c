@@ -1,4 +1,5 @@
 /* fs.msg. */
+#include "files/order/permits.h"
 #include "heal/sweep.h"
 #include "quorum/lease.h"
 #include "server/server.h"
@@ -84,6 +85,12 @@ static err_t on_medium(struct request *r, const struct fs_medium_in *in, struct 
     return E_OK;
 }
 
+static err_t on_counters(struct request *r, const struct fs_counters_in *in, struct fs_counters_out *out)
+{
+    out->permit_requests = the_fs.order->requests;
+    return E_OK;
+}
+
 static err_t on_sync(struct request *r, const struct fs_sync_in *in, struct fs_sync_out *out)
 {
     return files_commit_all(&the_fs, 0);
@@ -140,6 +147,7 @@ const struct fs_server admin_handlers = {.holders = on_holders,
                                          .depart = on_depart,
                                          .status = on_status,
                                          .medium = on_medium,
+                                         .counters = on_counters,
                                          .disks = on_disks,
                                          .scan = on_scan,
                                          .drain = on_drain,
