@@ -83,6 +83,47 @@ static void expect_shared_flushes(void)
     EXPECT(flushes_for(RANKS, 32 * MIB, NS_PER_MS / 2) <= 3 * one);
 }
 
+static void close_one(struct fs *fs, void *opener)
+{
+    OK(opener_close(opener));
+    running--;
+}
+
+static uint64_t time_to_close(uint32_t index)
+{
+    const uint64_t began_at = host_now();
+    OK(opener_close(&openers[index]));
+    return host_now() - began_at;
+}
+
+/* The ranks of a job end one after another, each while the commit of the previous one is in flight. */
+static void expect_gathered_closes(void)
+{
+    enum { ALONE = 8 };
+    open_as(OWNER_ADMIN, 0, RANKS + ALONE);
+    for (uint32_t i = 0; i < RANKS + ALONE; i++)
+        OK(opener_write(&openers[i], 0, (struct slice){contents.at, 2 * PIECE}, NO_ORIGIN));
+    uint64_t lone_time = 0;
+    for (uint32_t i = RANKS; i < RANKS + ALONE; i++)
+        lone_time += time_to_close(i) / ALONE;
+    EXPECT(on(1)->files->rounds.number == 0);
+    const uint64_t before = world.nodes[2].disk.flushes;
+    for (uint32_t i = 0; i < RANKS; i++, pause_for(lone_time / 2)) {
+        running++;
+        host_spawn(on(1), close_one, &openers[i]);
+    }
+    while (running)
+        pause_for(NS_PER_MS);
+    host_log(on(1), "the closes took %lu flushes; one alone takes %lu ns", world.nodes[2].disk.flushes - before,
+             lone_time);
+    EXPECT(world.nodes[2].disk.flushes - before <= RANKS / 4);
+    for (uint32_t i = 0; i < RANKS + ALONE; i++) {
+        expect_file(on(3), name_of(OWNER_ADMIN, i).text, (struct slice){contents.at, 2 * PIECE});
+        OK(path_remove(on(1), name_of(OWNER_ADMIN, i).text, false));
+    }
+    pause_for(5 * NS_PER_S);
+}
+
 static void expect_bounded_queues(void)
 {
     fullest_inbox = 0;
@@ -175,6 +216,7 @@ void scenario_many_writers(void)
     contents = pattern(1, 32 * MIB);
     world.server_bytes = LARGE_NODE;
     start_with_disks_of(1024 * MIB);
+    expect_gathered_closes();
     expect_shared_flushes();
 }
 

@@ -138,6 +138,8 @@ struct files {
     struct event dirtied;
     struct array due;     /* the ids of the files that wait for write-back, the next one last */
     uint32_t write_backs; /* tasks that commit them */
+    uint32_t unsynced;    /* files that have buffered writes */
+    struct sync_rounds rounds;
 };
 
 /* The body must not block. */
@@ -232,8 +234,10 @@ void write_place_set(struct write_place *written, struct write_place from);
 
 /* commit.c */
 err_t file_commit(struct file *file); /* the writes */
-/* Without the mutex. For a sync: waits for the other syncs that are likely to share its commit, until it begins. */
-void file_gather_syncs(struct file *file);
+/* gathering.c; without the mutex. Waits for the other syncs that are likely to share this one's commit or its flushes.
+ * The caller then commits, and calls sync_end. */
+struct gathered_sync sync_gather(struct file *file, uint32_t user);
+void sync_end(struct fs *fs, struct gathered_sync sync);
 /* For a combiner's copy of a file, which has the blocks of the offers. Makes one attempt. */
 err_t file_commit_jointly(struct file *file, uint32_t epoch, bool keeps_tenure, bool *maybe_applied);
 /* Gives the fences of an inode after a write under that one. E_STALE_FENCE if it has seen a newer token of the lock. */

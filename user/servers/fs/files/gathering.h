@@ -10,6 +10,22 @@ struct PACKED gathering {
     uint64_t patience;
 };
 
+/* gathering.c has the rules. */
+struct sync_rounds {
+    uint32_t user;
+    uint32_t syncs;   /* of that user, from their arrival until their commit has ended */
+    uint32_t waiting; /* of those, in the present round */
+    uint32_t number;  /* of the present round */
+    bool had_company; /* the last round had several syncs */
+    uint64_t commit_time, ends_at, limit_at;
+    struct event ended;
+};
+
+struct gathered_sync {
+    bool is_counted; /* in `syncs` */
+    uint64_t began_at;
+};
+
 /* For a commit that has just ended. */
 static inline struct gathering gathering_after(struct gathering before, uint32_t met, uint64_t began_at)
 {

@@ -538,9 +538,10 @@ err_t opener_sync(struct opener *o)
 {
     const uint32_t batches = o->file->batches;
     o->owes_sync = false;
-    file_gather_syncs(o->file);
+    const struct gathered_sync sync = sync_gather(o->file, o->user);
     if (enter(o)->batches == batches)
         file_commit(o->file);
+    sync_end(o->file->fs, sync);
     const err_t of_dirty = o->file->fs->mapped->commit_dirty(o->file);
     const err_t of_writes = take_owed(o, &o->owed.to_sync);
     o->owed.to_write = E_OK;

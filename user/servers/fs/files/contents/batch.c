@@ -80,6 +80,8 @@ err_t commit_end(struct file *file, err_t err, bool maybe_applied)
     outcome_drop(file->outcome);
     file->outcome = NULL;
     file->can_withdraw = false;
+    if (file->commit_at)
+        file->fs->files->unsynced--;
     file->commit_at = 0;
     file->batches++;
     host_wake(&file->batch_ended);
@@ -124,6 +126,7 @@ err_t file_buffer_write(struct file *file, uint64_t offset, struct slice data, s
         file->can_withdraw = written != NULL;
         file->outcome = allocate(sizeof *file->outcome);
         *file->outcome = (struct outcome){1, E_OK, OFFSET_UNKNOWN, OFFSET_UNKNOWN};
+        file->fs->files->unsynced++;
         file_activate(file);
     }
     ASSERT(appends || !file->appended.bytes); /* rule 1 */

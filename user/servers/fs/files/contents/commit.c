@@ -219,18 +219,6 @@ static err_t commit_writes(struct file *file, struct commit *commit)
     return commit_end(file, err, commit->maybe_applied);
 }
 
-void file_gather_syncs(struct file *file)
-{
-    const uint32_t batches = file->batches;
-    const uint64_t deadline = host_now() + file->syncs.patience;
-    if (!file->commit_at)
-        return;
-    file->arrivals++;
-    while (file->batches == batches && !file->is_committing && file->arrivals < file->syncs.expected &&
-           host_now() < deadline)
-        host_wait(&file->batch_ended, deadline);
-}
-
 err_t file_commit(struct file *file)
 {
     return commit_writes(file, &(struct commit){file->lease, .origin = file->origin});
