@@ -8,6 +8,7 @@ void fanout_begin(struct fanout *f, struct fs *fs, enum rpc_op op, uint64_t obje
                          .header = {.op = (uint8_t)op, .epoch = fs->roster->epoch, .object = object},
                          .body = body,
                          .started = host_now()};
+    f->quorum_until = f->started + RPC_PATIENCE;
 }
 
 uint32_t fanout_all(const struct fanout *f)
@@ -131,7 +132,7 @@ static uint64_t lost_at(const struct fanout *f)
 
 err_t fanout_wait_quorum(struct fanout *f)
 {
-    uint64_t deadline = f->started + RPC_PATIENCE;
+    uint64_t deadline = f->quorum_until;
     struct paxos_config config = f->placement.config;
     do {
         uint32_t good = fanout_with(f, E_OK);

@@ -11,6 +11,7 @@ struct fanout {
     struct buffer *body;
     uint32_t sent;
     uint64_t started;
+    uint64_t quorum_until; /* the end of a wait for a quorum */
     struct event answered;
     struct call calls[PAXOS_ACCEPTORS_MAX];
 };

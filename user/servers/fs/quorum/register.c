@@ -525,6 +525,16 @@ static bool await_next_attempt(struct proposal *batch, size_t count, struct retr
     return is_next || retry_again(retry); /* a pause at the front would delay the others */
 }
 
+/* Blocks. An attempt that begins shortly before the deadline gets only the time that a working quorum needs. */
+static err_t begin_next_attempt(struct proposal *p, uint64_t deadline)
+{
+    TRY(check_lease(p, false, deadline));
+    begin_phase(p, PHASE_PREPARE, RPC_PREPARE, register_new_ballot(p->fs), NO_BYTES);
+    const uint64_t answered_by = host_now() + 2 * rpc_quorum_patience(p->fs, p->id);
+    p->requests.quorum_until = smaller(p->requests.quorum_until, larger(deadline, answered_by));
+    return E_OK;
+}
+
 /* Blocks. Sets each proposal's `err`, and skips those that have one. */
 static void propose(struct fs *fs, struct proposal *batch, size_t count, uint64_t started)
 {
@@ -546,11 +556,8 @@ static void propose(struct fs *fs, struct proposal *batch, size_t count, uint64_
             p->err = begin_first_attempt(p);
     while (finish_attempt(batch, count) && await_next_attempt(batch, count, &retry, places))
         for (p = batch; p < end; p++)
-            if (p->err == E_AGAIN) {
-                p->err = check_lease(p, false, retry.deadline);
-                if (!p->err)
-                    begin_phase(p, PHASE_PREPARE, RPC_PREPARE, register_new_ballot(fs), NO_BYTES);
-            }
+            if (p->err == E_AGAIN)
+                p->err = begin_next_attempt(p, retry.deadline);
     for (p = batch; p < end; p++)
         if (p->err == E_AGAIN)
             p->err = E_IO;
