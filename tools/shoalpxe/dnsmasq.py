@@ -25,6 +25,12 @@ EVENTS = [
 TRANSFER = re.compile(r"(?:sent|sending) .*/(\S+) to (\S+)")  # also one that failed, such as a query for the size
 
 
+def _foreground_option() -> str:
+    """dnsmasq fails if it cannot drop its privileges, as in an ordinary user's namespace. With --no-daemon it does not try."""
+    setgroups = Path("/proc/self/setgroups")
+    return "--no-daemon" if setgroups.exists() and setgroups.read_text() == "deny\n" else "--keep-in-foreground"
+
+
 @dataclasses.dataclass(frozen=True)
 class Service:
     interface: str
@@ -38,7 +44,7 @@ class Service:
     cluster_address: str = ""  # as configured at the start; it is never leased
 
     def command(self, served: Path, leases: Path) -> list[str]:
-        return [network.program("dnsmasq", "dnsmasq-base"), "--keep-in-foreground", "--log-facility=-", "--pid-file=",
+        return [network.program("dnsmasq", "dnsmasq-base"), _foreground_option(), "--log-facility=-", "--pid-file=",
                 "--conf-file=/dev/null", *self._dns_options(), f"--interface={self.interface}", "--except-interface=lo",
                 "--bind-interfaces", "--enable-tftp", f"--tftp-root={served}", f"--tftp-max={TRANSFERS_MAX}",
                 f"--dhcp-leasefile={leases}", *(self._proxy_options() if self.proxy else self._server_options())]
