@@ -70,7 +70,7 @@ def on_linux(case: Case, programs: Path, folder: Path) -> str:
 
 
 def on_shoal(case: Case, programs: Path, alice: Visitor) -> str:
-    archive = subprocess.check_output(["tar", "-c", "-C", programs, io_programs.SLEEP_LIBRARY, *set(case.programs)])
+    archive = subprocess.check_output(["tar", "-c", "-C", programs, *io_programs.PRELOADS, *set(case.programs)])
     command = f"set -e; tar -x -C bin; PATH=~/bin:$PATH; cd $(mktemp -d -p .); set +e; {script_of(case, SRUN)}"
     return ok(run(*alice.ssh, command, stdin=archive, timeout=case.slowness * HANG_S))
 

@@ -19,6 +19,7 @@ LIBRARIES = UNPACKED / "usr/lib/x86_64-linux-gnu"
 MPICH = ["-I/usr/include/x86_64-linux-gnu/mpich", "-lmpich"]
 OPEN_MPI = [f"-I{LIBRARIES}/openmpi/include", "-l:libmpi.so.40"]
 SLEEP_SOURCE, SLEEP_LIBRARY = Path(__file__).with_name("sleep_when_idle.c"), "sleep_when_idle.so"
+PRELOADS = {SLEEP_LIBRARY: SLEEP_SOURCE, "hold_swmr_close.so": Path(__file__).with_name("hold_swmr_close.c")}
 HDF5_PARTS = {"testphdf5": ("t_dset", "t_file", "t_file_image", "t_mdset", "t_ph5basic", "t_coll_chunk", "t_span_tree",
                             "t_chunk_alloc", "t_filter_read", "t_prop", "t_coll_md_read")}
 # t_cache uses the library's own structures, which depend on NDEBUG. H5_HAVE_MPE selects its smallest size, 1,000 entries.
@@ -73,17 +74,18 @@ ARGUMENTS: dict[str, Callable[[str, Path, Path], Arguments]] = {"mpich": romio, 
 
 
 def compiled(subject: str, package: str, programs: Iterable[str]) -> Path:
-    """A folder with these programs of a source package, and SLEEP_LIBRARY."""
+    """A folder with these programs of a source package, and the PRELOADS."""
     downloads.fetch("parallel-io", "bookworm", *PACKAGES)
     names, source = sorted(set(programs)), downloads.debian_source(package)
 
     def build(folder: Path) -> None:
         folder.mkdir()
-        gcc("-shared", "-fPIC", SLEEP_SOURCE, "-o", SLEEP_LIBRARY, folder=folder)
+        for library, file in PRELOADS.items():
+            gcc("-shared", "-fPIC", file, "-o", library, folder=folder)
         with tempfile.TemporaryDirectory() as temporary, concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
             work = Path(temporary)
             if package == "hdf5":
                 prepare_hdf5(source, work)
             list(pool.map(lambda name: gcc(*ARGUMENTS[package](name, source, work), "-o", folder / name, folder=work), names))
-    key = repr((RECIPE, source.with_name("version").read_text(), names, SLEEP_SOURCE.read_text()))
+    key = repr((RECIPE, source.with_name("version").read_text(), names, [file.read_text() for file in PRELOADS.values()]))
     return downloads.cached(f"{subject}-{package}", key, build)
