@@ -1,8 +1,9 @@
 /* A library that an SWMR writer preloads, on Linux and on Shoal. It puts off the writer's close until the file
  * READER_HAS_ENDED exists.
  *
- * HDF5 1.10 opens a file with fstat, flock and a read of the superblock. If the writer grows and closes the file between
- * the first and the last, the reader takes it for truncated. That happens on Linux too, if strace delays the flock. */
+ * HDF5 1.10 opens a file with fstat, flock and a read of the superblock. If the writer grows and closes the file
+ * between the first and the last, the reader takes it for truncated. That happens on Linux too, if strace delays the
+ * flock. */
 #include <dlfcn.h>
 #include <stdbool.h>
 #include <string.h>

@@ -103,8 +103,7 @@ bool queues_await_front(struct fs *fs, struct queue_places *places, uint64_t id)
             return false;
     }
     leave_from(fs, places, id);
-    if (ids_contain(array_slice(&fs->queues->fronts), id) || fs->lease->is_cut_off ||
-        !fs_has_level(fs, LEVEL_MANY_NODES))
+    if (ids_contain(array_slice(&fs->queues->fronts), id) || fs->lease->is_cut_off)
         return false;
     const struct placement placement = rpc_place(fs, id);
     if (!places->since)
