@@ -316,6 +316,15 @@ static bool is_last_use_of_removed(const struct file *file)
            inode->value->payload.bytes && !inode->value->snapshot;
 }
 
+static bool holds_something(const struct opener *o)
+{
+    EACH (const struct range_lock, held, o->file->locks) {
+        if (held->opener == o->id)
+            return true;
+    }
+    return o->file->reservation.opener == o->id;
+}
+
 err_t opener_close(struct opener *o)
 {
     err_t err = E_OK;
@@ -332,13 +341,15 @@ err_t opener_close(struct opener *o)
     ASSERT(o->file->permits.writers >= o->is_writer);
     if (o->is_writer)
         o->file->permits.writers--;
-    (void)file_end_step(enter(o), began_at, last_err);
-    if (last_err == E_IO && o->file->mutex.failures != failures) /* it has waited for a call that gave up */
-        o->file->mutex.has_failed = true;
-    locks_release(o->file, o->id);
-    if (o->file->reservation.opener == o->id)
-        reservation_end(o->file);
-    leave(o, E_OK);
+    if (err != E_IO || holds_something(o)) { /* or it could wait as long again, behind a call that has just come */
+        (void)file_end_step(enter(o), began_at, last_err);
+        if (last_err == E_IO && o->file->mutex.failures != failures) /* it has waited for a call that gave up */
+            o->file->mutex.has_failed = true;
+        locks_release(o->file, o->id);
+        if (o->file->reservation.opener == o->id)
+            reservation_end(o->file);
+        leave(o, E_OK);
+    }
     uses_remove(o->file, o->id);
     if (o->flags & OPEN_UNNAMED || is_last_use_of_removed(o->file)) {
         const struct inode_fields *fields = &o->file->inode.fields;
