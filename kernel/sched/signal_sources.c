@@ -1,11 +1,11 @@
 /* Signals that no process sends directly: alarms, the CPU time limit, and a process group's Notification. */
-#include <base/time_units.h>
 #include <kernel/process.h>
 #include <kernel/sched.h>
 
 #define INTERVAL_MIN_NS 100000ull
 #define SPAN_MAX_NS     (1ull << 60)
 #define CPU_CHECK_NS    10000000ull
+#define SECOND_NS       1000000000ull
 
 static void alarm_due(struct timer *timer)
 {
@@ -36,7 +36,7 @@ static void check_cpu(struct timer *timer)
         return;
     }
     if (used >= s->cpu_soft_ns) {
-        s->cpu_soft_ns = used + NS_PER_S;
+        s->cpu_soft_ns = used + SECOND_NS;
         signal_send(p, NULL, SIGNAL_XCPU, NO_DETAIL, false);
     }
     uint64_t left = (s->cpu_soft_ns < s->cpu_hard_ns ? s->cpu_soft_ns : s->cpu_hard_ns) - used;

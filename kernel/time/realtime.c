@@ -1,10 +1,10 @@
 /* The real-time clock: the monotonic clock plus an offset that changes at a set rate. The node server steers it.
  * Only futexes wait for it. Callers hold the kernel lock, and readers may share it. */
 #include <abi/guest.h>
-#include <base/time_units.h>
 #include <kernel/arch.h>
 #include <kernel/realtime.h>
 
+#define SECOND_NS    1000000000
 #define RATE_MAX_PPB 20000000
 
 static struct {
@@ -30,7 +30,7 @@ err_t realtime_adjust(int64_t step_ns, int64_t rate_ppb)
         return E_RANGE;
     line.since_ns = now;
     line.offset_ns = offset_ns;
-    line.rate = rate_ppb * (1LL << 32) / SIGNED_NS_PER_S;
+    line.rate = rate_ppb * (1LL << 32) / SECOND_NS;
     return E_OK;
 }
 
