@@ -2,6 +2,7 @@
 #include "machine.h"
 
 #include <base/assert.h>
+#include <base/vector.h>
 #include <os/fence.h>
 #include <os/log.h>
 #include <os/serve.h>
@@ -12,6 +13,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/uio.h>
 
 /* The linker puts each __wrap_ function in the place of the __real_ one. */
 err_t __real_os_serve(struct server *s);
@@ -65,10 +67,15 @@ err_t os_pages(uint64_t bytes, void **at_out)
     return *at_out == MAP_FAILED ? E_NO_MEMORY : E_OK;
 }
 
+static VECTOR(struct iovec) root_regions;
+
 /* Only the buckets of hash tables are committed. They may hold the last pointer to a block. */
 err_t os_pages_commit(void *at, uint64_t bytes)
 {
     __lsan_register_root_region(at, bytes);
+    struct iovec *region = VECTOR_ADD(&root_regions, realloc);
+    ASSERT(region);
+    *region = (struct iovec){at, bytes};
     return E_OK;
 }
 
@@ -79,8 +86,21 @@ err_t os_vm_map(handle_t process, handle_t memory, uint64_t offset, uint64_t byt
     return E_OK;
 }
 
+/* The leak check maps and unmaps memory of its own, and would read that if it lay in a forgotten root region. */
+static void forget_root_regions(uint64_t address, uint64_t bytes)
+{
+    for (size_t i = root_regions.count; i--;) {
+        const struct iovec region = root_regions.at[i];
+        if ((uint64_t)region.iov_base - address < bytes) {
+            __lsan_unregister_root_region(region.iov_base, region.iov_len);
+            root_regions.at[i] = root_regions.at[--root_regions.count];
+        }
+    }
+}
+
 err_t os_vm_unmap(handle_t process, uint64_t address, uint64_t bytes)
 {
+    forget_root_regions(address, bytes);
     ASSERT(munmap((void *)address, bytes) == 0);
     return E_OK;
 }

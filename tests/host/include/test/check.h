@@ -31,15 +31,16 @@
         }                                                                                                              \
     } while (0)
 
-#define CHECK_STRING(actual, expected)                                                                                 \
-    do {                                                                                                               \
-        const char *check_actual = (actual), *check_expected = (expected);                                             \
-        if (strcmp(check_actual, check_expected) != 0) {                                                               \
-            fprintf(stderr, "%s:%d: %s is \"%s\", expected \"%s\"\n", __FILE__, __LINE__, #actual, check_actual,       \
-                    check_expected);                                                                                   \
-            exit(1);                                                                                                   \
-        }                                                                                                              \
-    } while (0)
+/* A function, so that a string inside a returned structure lives until it has been compared. */
+static inline void check_strings_equal(const char *actual, const char *expected, const char *file, int line,
+                                       const char *text)
+{
+    if (strcmp(actual, expected) == 0)
+        return;
+    fprintf(stderr, "%s:%d: %s is \"%s\", expected \"%s\"\n", file, line, text, actual, expected);
+    exit(1);
+}
+#define CHECK_STRING(actual, expected) check_strings_equal((actual), (expected), __FILE__, __LINE__, #actual)
 
 /* Runs one test function and names it in the log. */
 #define RUN(function)                                                                                                  \
