@@ -7,8 +7,10 @@ BOOT_OBJS := $(BOOT_SRCS:%.c=$(BOOT_OUT)/%.o) $(BOOT_OUT)/boot/handover/switch_p
 # Distributions put these in different places.
 GNU_EFI_CRT0 = $(firstword $(wildcard /usr/lib/crt0-efi-x86_64.o /usr/lib/gnuefi/crt0-efi-x86_64.o /usr/lib/*/gnuefi/crt0-efi-x86_64.o))
 GNU_EFI_LDS = $(firstword $(wildcard /usr/lib/elf_x86_64_efi.lds /usr/lib/gnuefi/elf_x86_64_efi.lds /usr/lib/*/gnuefi/elf_x86_64_efi.lds))
-BOOT_CFLAGS := -std=gnu11 -O2 -fpic -ffreestanding -fno-stack-protector -fno-stack-check -fshort-wchar -mno-red-zone \
-  -maccumulate-outgoing-args -fcf-protection=none -DGNU_EFI_USE_MS_ABI -fno-strict-aliasing -Wall -Wextra -Werror \
+# By default, GCC's {0} clears only the first member of a union. The loader shares code with the kernel, where it clears all.
+BOOT_CFLAGS := $(STANDARD) -O2 -fpic -ffreestanding -fno-stack-protector -fno-stack-check -fshort-wchar -mno-red-zone \
+  -maccumulate-outgoing-args -fcf-protection=none -DGNU_EFI_USE_MS_ABI -fno-strict-aliasing \
+  -fzero-init-padding-bits=all -Wall -Wextra -Werror \
   -Wno-unused-parameter -Wstrict-prototypes -Wvla -Iabi/include -Ilib/base/include -isystem /usr/include/efi -isystem /usr/include/efi/x86_64 \
   -iquote boot -Ilib/seal/include -isystem $(BEARSSL)/inc -isystem lib/base/freestanding
 $(patsubst %.c,$(BOOT_OUT)/%.o,$(BEARSSL_SRCS) $(X25519_SOURCE)): BOOT_CFLAGS += $(BEARSSL_FLAGS)
@@ -45,5 +47,5 @@ build: $(BUILD)/BOOTX64.EFI $(BUILD)/shoal.conf $(if $(wildcard linker.ld),$(BUI
 
 # The parser of shoal.conf and shoal.key as a host program.
 $(BUILD)/check-config: $(addprefix tools/build/,check_config.c check_ssh_key.c check_ssh_key.h) $(addprefix lib/base/,bundle.c config.c config_warnings.c format.c saved_text.c sha256.c config_keys.def include/base/config.h)
-	@gcc -static -Iabi/include -Ilib/base/include $(filter %.c,$^) -o $@
+	@gcc $(STANDARD) -fzero-init-padding-bits=all -static -Iabi/include -Ilib/base/include $(filter %.c,$^) -o $@
 $(BUILD)/disk.img $(BUILD)/testing/disk.img: $(BUILD)/check-config

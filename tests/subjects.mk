@@ -35,7 +35,7 @@ TESTS_BY_PATH := \
   docs/guide/laptop.md,docs/operations/site-accounts.md,docs/operations/mounts.md=site \
   docs/guide/debugging.md=debugging \
   README.md,docs/guide/%,docs/programming/%=manual \
-  %.md,docs/%,LICENSE,.clang-format,.clang-tidy,.editorconfig,.gitignore=
+  %.md,docs/%,LICENSE,.clang-format,.clang-format-ignore,.clang-tidy,.editorconfig,.gitignore=
 
 # What every component depends on.
 TESTS_BY_PATH += \

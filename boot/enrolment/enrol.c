@@ -13,8 +13,8 @@
 #define CPUID_RDRAND (1u << 30)
 #define RDRAND_TRIES 100
 
-_Static_assert(sizeof "http://255.255.255.255:65535/enrol/" + 2 * sizeof(struct enrol_inventory) <= URL_MAX,
-               "the longest message fits a URL");
+static_assert(sizeof "http://255.255.255.255:65535/enrol/" + 2 * sizeof(struct enrol_inventory) <= URL_MAX,
+              "the longest message fits a URL");
 
 static bool rdrand(UINT64 words[4])
 {

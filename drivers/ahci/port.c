@@ -55,7 +55,7 @@ struct port_memory {
     } headers[PORT_TAGS];
     uint8_t received[256];
     struct command_table {
-        _Alignas(128) uint8_t type;
+        alignas(128) uint8_t type;
         uint8_t flags, code, features, lba_low[3], device, lba_high[3], features_high;
         uint16_t blocks;
         uint8_t reserved[114];
@@ -64,8 +64,8 @@ struct port_memory {
     } tables[PORT_TAGS];
     uint16_t answer[256];
 };
-_Static_assert(offsetof(struct port_memory, tables) == 1280 && offsetof(struct command_table, data) == 128,
-               "AHCI layout");
+static_assert(offsetof(struct port_memory, tables) == 1280 && offsetof(struct command_table, data) == 128,
+              "AHCI layout");
 
 static bool stop_commands(const struct registers *r)
 {

@@ -11,7 +11,7 @@ enum { SATA_NCQ = 1 << 8, ENABLED_SMART = 1, DATASET_TRIM = 1, TRIM_LIST_BYTES =
 enum { SMART_READ_DATA = 0xd0, SMART_STATUS = 0xda, SMART_KEY = 0xc24f00 };
 enum { UNQUEUED_AFTER_ERROR = 256 };
 
-_Static_assert(DISK_DISCARD_BYTES / BLOCK_SECTOR_BYTES / UINT16_MAX < TRIM_LIST_BYTES / 8, "one list holds a discard");
+static_assert(DISK_DISCARD_BYTES / BLOCK_SECTOR_BYTES / UINT16_MAX < TRIM_LIST_BYTES / 8, "one list holds a discard");
 
 static struct ata_command commands[BLOCK_SLOTS_MAX];
 

@@ -46,7 +46,7 @@ struct completion {
     uint16_t sq_head, sq_id, id;
     uint16_t status; /* bit 0 is the phase */
 };
-_Static_assert(sizeof(struct command) == 64 && sizeof(struct completion) == 16, "queue entries");
+static_assert(sizeof(struct command) == 64 && sizeof(struct completion) == 16, "queue entries");
 
 struct dataset_range {
     uint32_t attributes, blocks;
@@ -55,12 +55,12 @@ struct dataset_range {
 
 static struct dma {
     struct {
-        _Alignas(PAGE) struct command commands[ENTRIES];
-        _Alignas(PAGE) volatile struct completion completions[ENTRIES];
+        alignas(PAGE) struct command commands[ENTRIES];
+        alignas(PAGE) volatile struct completion completions[ENTRIES];
     } queues[2];
     uint8_t identity[PAGE];
     uint64_t page_lists[BLOCK_SLOTS_MAX][BLOCK_TRANSFER_BYTES / PAGE]; /* none crosses a page */
-} * dma;
+} *dma;
 static uint64_t dma_bus;
 
 static struct driver *self;

@@ -37,7 +37,7 @@ struct pvscsi_completion {
     uint16_t host_status, status;
     uint32_t unused[2];
 };
-_Static_assert(sizeof(struct pvscsi_request) == 128 && sizeof(struct pvscsi_completion) == 32, "pvscsi layout");
+static_assert(sizeof(struct pvscsi_request) == 128 && sizeof(struct pvscsi_completion) == 32, "pvscsi layout");
 
 enum {
     REQUESTS = PAGE_BYTES / sizeof(struct pvscsi_request),
@@ -51,8 +51,8 @@ static struct dma {
     struct {
         uint32_t produced, consumed, entries_log2;
     } request_counts, completion_counts;
-    _Alignas(PAGE_BYTES) uint8_t sense[SLOTS][SCSI_SENSE_BYTES];
-} * dma;
+    alignas(PAGE_BYTES) uint8_t sense[SLOTS][SCSI_SENSE_BYTES];
+} *dma;
 static uint64_t dma_bus;
 
 static struct driver *self;

@@ -26,7 +26,7 @@ struct scsi_response {
 static struct dma {
     struct scsi_request requests[BLOCK_SLOTS_MAX];
     struct scsi_response responses[BLOCK_SLOTS_MAX];
-} * dma;
+} *dma;
 static uint64_t dma_bus;
 
 static struct virtio virtio;

@@ -68,4 +68,4 @@ struct shared {
     volatile uint32_t events;
     uint32_t reserved_end[5];
 };
-_Static_assert(sizeof(struct queue) == 256 && sizeof(struct shared) == 720, "vmxnet3 layout");
+static_assert(sizeof(struct queue) == 256 && sizeof(struct shared) == 720, "vmxnet3 layout");

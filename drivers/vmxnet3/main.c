@@ -16,7 +16,7 @@ static struct dma {
     volatile struct completion rx_done[2 * RX_ENTRIES], tx_done[TX_ENTRIES];
     struct queue tx_queue, rx_queue;
     struct shared shared;
-} * dma;
+} *dma;
 static uint64_t dma_bus;
 static struct frame_buffers rx_buffers, tx_buffers;
 

@@ -21,7 +21,7 @@ static struct wdat {
     uint32_t period_ms, count_max, count_min, flags, entry_count;
     struct entry entries[ENTRIES_MAX];
 } table;
-_Static_assert(sizeof(struct entry) == 24 && offsetof(struct wdat, entries) == 68, "the layout of WDAT");
+static_assert(sizeof(struct entry) == 24 && offsetof(struct wdat, entries) == 68, "the layout of WDAT");
 
 static uint32_t countdown;
 static const char *table_fault;

@@ -32,7 +32,7 @@ static struct dma {
     struct trb events[EVENTS], commands[RING_ENTRIES];
     uint64_t contexts[SLOTS_MAX + 1];
     uint64_t event_segment[2]; /* address and entries */
-} * dma;
+} *dma;
 static uint64_t dma_bus;
 
 static struct driver *self;

@@ -23,9 +23,9 @@ static struct dma {
     } slots[SLOTS_MAX + 1];
     uint32_t input[33 * 16];
     uint8_t answer[ANSWER_BYTES];
-} * dma;
+} *dma;
 static uint64_t dma_bus;
-_Static_assert(sizeof dma->slots[0] == PAGE_BYTES, "a context must not cross a page");
+static_assert(sizeof dma->slots[0] == PAGE_BYTES, "a context must not cross a page");
 
 #define BUS(member) (dma_bus + offsetof(struct dma, member))
 

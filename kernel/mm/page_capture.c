@@ -8,7 +8,7 @@
 
 #define LOOKED_MAX 16384u /* entries in one hold of the lock */
 
-_Static_assert(PAGE_BATCH_END == USER_END, "a gap can end there");
+static_assert(PAGE_BATCH_END == USER_END, "a gap can end there");
 
 struct collector {
     struct page_batch *batch;

@@ -17,7 +17,7 @@
 #define MEMORY_SHARE 128u /* all lists together aim at no more than this part of memory */
 
 static struct percpu_list {
-    _Alignas(64) struct process *user; /* the process that the next two count for; NULL if settled */
+    alignas(64) struct process *user; /* the process that the next two count for; NULL if settled */
     uint32_t used_pages, faults;
     uint32_t pages, batch_count;
     struct free_batch batches[BATCHES_MAX]; /* none is empty */

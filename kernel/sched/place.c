@@ -17,8 +17,8 @@
 #define HOME_PAGES 256u
 
 static struct numa_node {
-    _Alignas(64) struct cpu_mask cpus[CPU_CLASSES]; /* the two that change fill one cache line */
-    uint8_t nearest[NUMA_NODES_MAX];                /* all nodes by distance, itself first */
+    alignas(64) struct cpu_mask cpus[CPU_CLASSES]; /* the two that change fill one cache line */
+    uint8_t nearest[NUMA_NODES_MAX];               /* all nodes by distance, itself first */
 } nodes[NUMA_NODES_MAX];
 static uint32_t node_count;
 static uint8_t siblings[CPUS_MAX]; /* cpu.sibling, away from the cache lines that their CPUs write */

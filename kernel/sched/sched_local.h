@@ -7,7 +7,7 @@
 
 /* See mail.c. */
 extern struct mailbox {
-    _Alignas(64) struct leaf_lock lock;
+    alignas(64) struct leaf_lock lock;
     bool has_mail;
     struct list threads; /* struct thread.run_node; valid while it has mail */
 } mailboxes[CPUS_MAX];

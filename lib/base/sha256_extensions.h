@@ -2,7 +2,6 @@
 #pragma once
 
 #include <cpuid.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 typedef uint32_t __attribute__((vector_size(16), may_alias, aligned(1))) sha_words;

@@ -19,7 +19,7 @@ $(NATIVE_OBJECTS): $(NATIVE)/%.o:
 	@$(LLD) -r --unique --strip-debug $^ -o $@
 	@llvm-objcopy --prefix-symbols=$*_ $@
 $(NATIVE)/bench: $(wildcard tests/bench/native/*) $(NATIVE_OBJECTS)
-	@$(CLANG) -std=gnu11 -O2 $(WARN) -Wno-missing-prototypes $(USER_INCLUDE_OS) $(IMAGES_INCLUDE) $(XTS_INCLUDE) -Ilib/seal/include \
+	@$(CLANG) $(STANDARD) -O2 $(WARN) -Wno-missing-prototypes $(USER_INCLUDE_OS) $(IMAGES_INCLUDE) $(XTS_INCLUDE) -Ilib/seal/include \
 	  -isystem $(DEFLATE) -isystem $(THIRD)/xxhash/src -fPIC -no-pie -pthread -fuse-ld=lld -Wl,--gc-sections \
 	  $(filter %.c %.o,$^) -lcrypto -ldeflate -lxxhash -lm -o $@
 lint-commands: $(NATIVE)/bench

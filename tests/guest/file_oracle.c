@@ -183,7 +183,7 @@ static void call_any(void)
 {
 #define CALL(function)                                                                                                 \
     {                                                                                                                  \
-#function, function                                                                                            \
+        #function, function                                                                                            \
     }
     static const struct {
         const char *name;

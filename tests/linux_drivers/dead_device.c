@@ -7,13 +7,13 @@
 #include <os/startup.h>
 #include <string.h>
 
-enum { CACHE_LINE_SIZE = 0x0c, BAR_BYTES = 32 << 20, SPIN_NS = 10000000, READING_NS = 1000 };
+enum { COMMAND = 0x04, CACHE_LINE_SIZE = 0x0c, BAR_BYTES = 32 << 20, SPIN_NS = 10000000, READING_NS = 1000 };
 
 /* It has six memory BARs, power management, MSI-X, PCI Express and a serial number. */
-static uint32_t config[1024] = {[0x04 / 4] = 0x00100002, [0x08 / 4] = 0x01040020, [0x34 / 4] = 0x40,
-                                [0x3c / 4] = 0x100,      [0x40 / 4] = 0x00035001, [0x50 / 4] = 0x0007b011,
-                                [0x54 / 4] = 5,          [0xb0 / 4] = 0x00020010, [0x100 / 4] = 0x00010003,
-                                [0x104 / 4] = 8};
+static uint32_t config[1024] = {
+    [COMMAND / 4] = 0x00100002, [0x08 / 4] = 0x01040020, [0x34 / 4] = 0x40, [0x3c / 4] = 0x100,
+    [0x40 / 4] = 0x00035001,    [0x50 / 4] = 0x0007b011, [0x54 / 4] = 5,    [0xb0 / 4] = 0x00020010,
+    [0x100 / 4] = 0x00010003,   [0x104 / 4] = 8};
 static uint8_t filling;
 static uint64_t now_ns = 1;
 

@@ -8,17 +8,20 @@ RELEASE_COMMIT_0.5 := 3d27df02
 RELEASE_COMMIT_0.6 := 97e32aef
 RELEASE_COMMIT_0.7 := 6a327e44
 
+# A release was written for Debian's own compilers.
+MAKE_RELEASE = PATH=/usr/sbin:/usr/bin:/sbin:/bin tools/build/build.sh $(MAKE)
+
 # Each release fetches its own third-party source, because it may not build with the versions of today.
 $(BUILD)/release-%.stamp: | setup-test
 	@git cat-file -e $(RELEASE_COMMIT_$*) || \
 	  { echo 'test-upgrade needs a Git clone that has commit $(RELEASE_COMMIT_$*)'; exit 1; }
 	@rm -rf $(basename $@) && mkdir -p $(basename $@)/build
 	@git archive $(RELEASE_COMMIT_$*) | tar -x -C $(basename $@)
-	@tools/build/build.sh $(MAKE) -C $(basename $@) image build/sdk.stamp
+	@+$(MAKE_RELEASE) -C $(basename $@) image build/sdk.stamp
 	@touch $@
 
 $(BUILD)/release-%/build/BOOTX64.EFI: $(BUILD)/release-%.stamp
-	@tools/build/build.sh $(MAKE) -C $(basename $<) build/BOOTX64.EFI
+	@+$(MAKE_RELEASE) -C $(basename $<) build/BOOTX64.EFI
 
 .PHONY: test-upgrade
 test-upgrade: setup-test $(RELEASES:%=$(BUILD)/release-%.stamp) $(RELEASES:%=$(BUILD)/release-%/build/BOOTX64.EFI)

@@ -24,7 +24,6 @@ CONTENTS = ["README.md", "CHANGELOG.md", "CONTRIBUTING.md", "LICENSE", "docs", "
             "build/bios-notice.0", "build/check-config", "build/sdk"]
 COMMANDS = {"shoal-cluster": "tools/cluster", "shoal-pxe": "tools/pxe", "shoal-cc": "build/sdk/bin/shoal-cc"}
 LINKED_HOST_PACKAGES = {"gnu-efi": "BSD-2-Clause AND BSD-3-Clause", "libjs-dygraphs": "MIT", "tzdata": "NOASSERTION"}
-LIBGCC_LICENCE = "GPL-3.0-or-later WITH GCC-exception-3.1"
 INSTALLED_TREE = "lib/shoal"
 USER_PAGES = ["docs/guide", "docs/operations", "docs/reference", "docs/programming"]
 RUN_OPTIONS = {"N": "-n", "BOOT": "--boot", "MEM": "--mem", "SMP": "--smp", "KEEP": "--keep --dir", "DISK_SIZE": "--disk-size"}
@@ -54,10 +53,8 @@ def sources() -> list[record.Record]:
 
 def host_packages() -> dict[str, tuple[str, str]]:
     """The version and the licence of each package of the host from which the build copies."""
-    libgcc = os.path.realpath(output_of("gcc", "-print-libgcc-file-name"))
-    licences = {**LINKED_HOST_PACKAGES, output_of("dpkg-query", "--search", libgcc).partition(":")[0]: LIBGCC_LICENCE}
     return {name: (output_of("dpkg-query", "--show", "--showformat=${Version}", name), licence)
-            for name, licence in licences.items()}
+            for name, licence in LINKED_HOST_PACKAGES.items()}
 
 
 def host_versions() -> dict[str, str]:
@@ -123,7 +120,8 @@ def assemble(tree: Path) -> None:
     copy_notices(tree / "licenses")
     write_disk(tree)
     (tree / "SOURCES").write_text(list_sources(sources()))
-    (tree / "SOURCES.spdx.json").write_text(spdx.document(version(), epoch_s(), sources(), host_packages()))
+    components = spdx.document(version(), epoch_s(), sources(), host_packages(), output_of("gcc", "-dumpfullversion"))
+    (tree / "SOURCES.spdx.json").write_text(components)
     link_commands(tree / "bin", "..")
     (tree / "VERSION").write_text(version() + "\n")
 

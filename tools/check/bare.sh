@@ -1,5 +1,6 @@
 #!/bin/bash
 # Runs a command in a clone of this repository, on a Debian that starts with nothing but git and make. Needs root.
+# It also gets the host's /opt and /usr/local, read-only, for the tools of tools/build/versions that Debian lacks.
 # Usage: bare.sh RELEASE ROOT COMMIT COMMAND...
 #
 # RELEASE is 12 or 13. The folder ROOT is made on first use and kept, with the packages that the command installed and the
@@ -38,6 +39,9 @@ enter() {
     for folder in dev proc sys; do
         mount --rbind "/$folder" "$root/$folder"
     done
+    for folder in opt usr/local; do
+        mount --bind -o ro "/$folder" "$root/$folder"
+    done
     mount -t tmpfs tmpfs "$root/run"
     cd "$root"
     pivot_root . mnt
@@ -45,7 +49,8 @@ enter() {
     umount --lazy /mnt
     cd /shoal
     # shellcheck disable=SC2086
-    exec env -i HOME=/root LANG=C.UTF-8 PATH=/usr/sbin:/usr/bin:/sbin:/bin TERM="${TERM-dumb}" ${BARE_ENV-} "${@:2}"
+    exec env -i HOME=/root LANG=C.UTF-8 PATH=/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin TERM="${TERM-dumb}" \
+        ${BARE_ENV-} "${@:2}"
 }
 
 main() {

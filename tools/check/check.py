@@ -9,7 +9,6 @@
 import argparse
 import difflib
 import os
-import shutil
 import subprocess
 import sys
 from pathlib import Path
@@ -23,6 +22,10 @@ import subjects
 from tidy import Tidy
 
 TOOLS = os.path.dirname(os.path.abspath(__file__))
+sys.path.append(os.path.join(TOOLS, "../build"))
+
+import llvm_tools  # noqa: E402
+
 GOLDEN = "tests/golden/abi.txt"
 KEPT = "build/check"  # what was found good, so that only what changed is analysed again
 ANALYSED = ("abi/", "boot/", "drivers/", "kernel/", "lib/", "net/", "user/")
@@ -52,7 +55,7 @@ CPPCHECK = ["cppcheck", "-q", "--std=c11", "--enable=warning,performance,portabi
             "--template={file}:{line}: {message} [{id}]",
             *[f"--suppress={name}" for name in CPPCHECK_IGNORED + CPPCHECK_IGNORED_13 + CPPCHECK_FALSE]]
 CHANGED_SECONDS = 120
-TIDY_FLAGS = ["-std=c11", "-ffreestanding"]
+TIDY_FLAGS = ["-std=c23", "-ffreestanding"]
 TIDY_CHECKS = "-*,clang-analyzer-*,-clang-analyzer-security.insecureAPI.*,-clang-analyzer-core.FixedAddressDereference"
 TIDY_FOLDERS = ("boot/handover/kernel_file.c", "boot/handover/memory_map.c", "boot/machine/smbios.c", "lib/")
 
@@ -72,20 +75,8 @@ def include_flags(top):
     return [f"-I{folder}" for folder in folders if folder.endswith("/include") and "/linux/arch/" not in folder] + ["-Ibuild/gen"]
 
 
-def formatter() -> list[str]:
-    """Versions of clang-format disagree, so every machine uses Debian 12's. Elsewhere it is fetched on first use."""
-    if installed := shutil.which("clang-format-14"):
-        return [installed]
-    repository = os.path.dirname(os.path.dirname(TOOLS))
-    if subprocess.run(["tools/build/fetch.sh", "clang-format", "bookworm", "clang-format-14", "libclang-cpp14", "libllvm14"],
-                      cwd=repository, check=False).returncode:
-        sys.exit("check format: clang-format 14 is not available")
-    lib = os.path.join(repository, "build/third_party/clang-format/root/usr/lib")
-    return ["env", f"LD_LIBRARY_PATH={lib}/llvm-14/lib:{lib}/x86_64-linux-gnu", f"{lib}/llvm-14/bin/clang-format"]
-
-
 def check_format(top):
-    done = subprocess.run([*formatter(), "--dry-run", "-Werror", "-ferror-limit=1", "--style=file",
+    done = subprocess.run(["clang-format", "--dry-run", "-Werror", "-ferror-limit=1", "--style=file",
                            *sources(top, ".c", ".h")], cwd=top, capture_output=True, text=True, check=False)
     lines = [line for line in done.stderr.splitlines() if "code should be clang-formatted" in line]
     return [f"{line.split(': ')[0]}: not formatted; tools/check/check.py --write formats it" for line in lines] or (
@@ -167,7 +158,7 @@ PARTS = {"format": check_format, "includes": check_includes, "static": check_sta
 
 
 def write(top):
-    subprocess.run([*formatter(), "-i", "--style=file", *sources(top, ".c", ".h")], cwd=top, check=True)
+    subprocess.run(["clang-format", "-i", "--style=file", *sources(top, ".c", ".h")], cwd=top, check=True)
     os.makedirs(os.path.dirname(os.path.join(top, GOLDEN)), exist_ok=True)
     with open(os.path.join(top, GOLDEN), "w") as stream:
         stream.write(current_abi(top))
@@ -181,6 +172,7 @@ def main():
     parser.add_argument("--write", action="store_true")
     parser.add_argument("parts", nargs="*", metavar="PART")
     options = parser.parse_args()
+    llvm_tools.put_first_in_path()
     unknown = set(options.parts) - set(PARTS)
     if unknown:
         parser.error(f"no part {', '.join(sorted(unknown))}; there are {', '.join(PARTS)}")

@@ -9,8 +9,8 @@ import os
 import re
 import sys
 
-COMPILER = {"stdint.h", "stddef.h", "stdbool.h", "stdarg.h", "limits.h", "stdatomic.h", "stdnoreturn.h", "float.h",
-            "cpuid.h", "immintrin.h"}
+COMPILER = {"stdint.h", "stddef.h", "stdbool.h", "stdarg.h", "limits.h", "stdatomic.h", "stdckdint.h", "stdnoreturn.h",
+            "float.h", "cpuid.h", "immintrin.h"}
 
 # <first/...> -> what it belongs to. What is not listed is the C library's.
 OWNERS = {"abi": "abi", "base": "base", "wire": "wire", "raft": "raft", "tables": "tables", "seal": "seal", "link": "link",

@@ -7,7 +7,7 @@ from conditionals import TOKEN
 
 BYTES_MAX = 832_124
 LINES_MAX = 47_200
-ASSERTIONS = ("ASSERT", "assert", "_Static_assert")
+ASSERTIONS = ("ASSERT", "assert", "_Static_assert", "static_assert")
 
 
 def image_bytes(top: Path) -> int:

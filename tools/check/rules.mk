@@ -24,7 +24,7 @@ COVERAGE := $(BUILD)/coverage
 COVERAGE_SEEDS ?= 200
 COVERAGE_LEAST ?= 95
 COVERED := $(wildcard lib/raft/src/*.c lib/tables/src/*.c lib/seal/src/*.c)
-COVERAGE_CFLAGS = -std=gnu11 -O0 -g -fprofile-instr-generate -fcoverage-mapping $(WARN)
+COVERAGE_CFLAGS = $(STANDARD) -O0 -g -fprofile-instr-generate -fcoverage-mapping $(WARN)
 COVERAGE_FLAGS = -Iabi/include -Itests/host/include $(foreach l,base wire raft tables seal link,-Ilib/$(l)/include) \
   -Iuser/servers/logstore -Itools/linear -isystem $(THIRD)/bearssl/src/inc
 COVERED_OBJECTS := $(COVERED:%.c=$(COVERAGE)/obj/%.o)
@@ -40,14 +40,14 @@ $(COVERAGE)/libcovered.a: $(COVERED_OBJECTS)
 # $(1) area: its tests, with its helpers. What an area is made of stands in its rules.mk, which is read later.
 define COVERAGE_AREA
 $(COVERAGE)/$(1)-%: tests/host/$(1)/%.c $(COVERAGE)/libcovered.a
-	@$$(CLANG) -w -std=gnu11 -g -fprofile-instr-generate $$(COVERAGE_FLAGS) $$< \
+	@$$(CLANG) -w $(STANDARD) -g -fprofile-instr-generate $$(COVERAGE_FLAGS) $$< \
 	  $$(filter-out $$(COVERED),$$(HOST_SRCS_$(1))) $(COVERAGE)/libcovered.a $$(HOST_LIBS_$(1)) -o $$@
 endef
 $(foreach a,$(COVERAGE_AREAS),$(eval $(call COVERAGE_AREA,$(a))))
 # Fuzz targets work through their kept inputs.
 COVERAGE_FUZZ := $(patsubst %,$(COVERAGE)/fuzz-%,raft conf tables snapshot link)
 $(COVERAGE_FUZZ): $(COVERAGE)/fuzz-%: tests/host/fuzz/fuzz_%.c tests/host/fuzz/replay.c $(COVERAGE)/libcovered.a
-	@$(CLANG) -w -std=gnu11 -g -fprofile-instr-generate $(COVERAGE_FLAGS) $(filter %.c,$^) \
+	@$(CLANG) -w $(STANDARD) -g -fprofile-instr-generate $(COVERAGE_FLAGS) $(filter %.c,$^) \
 	  $(wildcard $(if $(filter link,$*),lib/link/src/*.c)) lib/base/crc32c.c lib/base/sha256.c tests/host/lib/base_assert.c \
 	  $(COVERAGE)/libcovered.a $(BUILD)/host/bearssl.a -o $@
 $(COVERAGE)/simulate: $(BUILD)/sim/simulate $(COVERED_OBJECTS)

@@ -2,4 +2,4 @@
 LINEAR := $(BUILD)/host/linear
 $(LINEAR): $(wildcard tools/linear/*.[ch]) tools/raft/json.h $(BUILD)/sim/tools/raft/json.o $(BUILD)/host/yyjson.o
 	@mkdir -p $(@D)
-	@$(CLANG) -std=gnu11 -O2 -g $(WARN) -Itools/raft -Itools/linear $(filter %.c %.o,$^) -o $@
+	@$(CLANG) $(STANDARD) -O2 -g $(WARN) -Itools/raft -Itools/linear $(filter %.c %.o,$^) -o $@

@@ -47,3 +47,4 @@ $(foreach folder,$(SMALL),$(USER)/$(folder)/%.o): private USER_CFLAGS += -Os
 # Generated and third-party code gets only line tables, which are enough for backtraces.
 LINES_ONLY := obj/gen native/gen obj/$(THIRD) programs/bin/lua.dir
 $(foreach folder,$(LINES_ONLY),$(USER)/$(folder)/%.o): private USER_CFLAGS += -g1
+$(USER)/obj/$(THIRD)/%.o: private USER_CFLAGS += $(OLDER_STANDARD)

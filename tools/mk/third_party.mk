@@ -21,6 +21,6 @@ endef
 ARCHIVES := $(BUILD)/archives
 define THIRD_PARTY_ARCHIVES
 $(call THIRD_PARTY_BUILD,$(ARCHIVES)/$(1),$(2),$(3),$(4) $(NEWLIB_STAMP) $(LIBC_HEADERS),\
-  $(CLANG) $(filter-out -g,$(USER_CFLAGS)) $(6) $(USER_INCLUDE_C))
+  $(CLANG) $(filter-out -g,$(USER_CFLAGS)) $(OLDER_STANDARD) $(6) $(USER_INCLUDE_C))
 $(addprefix $(ARCHIVES)/$(1)/,$(5)): $(ARCHIVES)/$(1).stamp ;
 endef

@@ -153,7 +153,7 @@ bench-libc: build
 # make bench-size: instructions and holds of shared locks, against their guards and goals. SIZE_ARGS=--help lists the parts.
 SIZE_FILES := $(BUILD)/bench-size/counter.so \
   $(patsubst tests/bench/size/%.c,$(BUILD)/bench-size/size-%,$(filter-out %/counter.c,$(wildcard tests/bench/size/*.c)))
-SIZE_CFLAGS := -std=gnu11 -O2 -D_GNU_SOURCE $(WARN)
+SIZE_CFLAGS := $(STANDARD) -O2 -D_GNU_SOURCE $(WARN)
 
 $(BUILD)/bench-size/counter.so: tests/bench/size/counter.c $(wildcard tests/bench/size/*.h)
 	@mkdir -p $(@D)

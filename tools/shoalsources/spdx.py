@@ -10,6 +10,7 @@ from . import THIRD_PARTY, table
 from .record import Record
 
 Json = dict[str, object]
+LIBGCC_LICENCE = "GPL-3.0-or-later WITH GCC-exception-3.1"
 LICENCE_TEXTS = {"LicenseRef-newlib": THIRD_PARTY / "newlib/src/COPYING.NEWLIB"}
 
 
@@ -31,12 +32,14 @@ def relation(first: str, kind: str, second: str) -> Json:
     return {"spdxElementId": id_of(first), "relationshipType": kind, "relatedSpdxElement": id_of(second)}
 
 
-def document(version: str, epoch_s: int, sources: list[Record], host_packages: dict[str, tuple[str, str]]) -> str:
+def document(version: str, epoch_s: int, sources: list[Record], host_packages: dict[str, tuple[str, str]],
+             gcc_version: str) -> str:
     """`host_packages` has the version and the licence of each package of the host that the release contains parts of."""
     entries = table.read()
     packages = [package("shoal", version, "MIT", "NOASSERTION")]
+    packages.append(package("libgcc", gcc_version, LIBGCC_LICENCE, "NOASSERTION"))
     archives: list[Json] = []
-    relations = [relation("DOCUMENT", "DESCRIBES", "shoal")]
+    relations = [relation("DOCUMENT", "DESCRIBES", "shoal"), relation("shoal", "CONTAINS", "libgcc")]
     for source in sources:
         remark = {"comment": "; ".join(source.lacking)} if source.lacking else {}
         packages.append(package(source.name, source.version, entries[source.name].licence) | remark

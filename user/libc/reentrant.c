@@ -12,11 +12,11 @@
 #pragma clang diagnostic ignored "-Wformat-nonliteral"
 
 #define PARAMETERS_0()
-#define PARAMETERS_1(a)             , __typeof__(a) p1
-#define PARAMETERS_2(a, b)          PARAMETERS_1(a), __typeof__(b) p2
-#define PARAMETERS_3(a, b, c)       PARAMETERS_2(a, b), __typeof__(c) p3
-#define PARAMETERS_4(a, b, c, d)    PARAMETERS_3(a, b, c), __typeof__(d) p4
-#define PARAMETERS_5(a, b, c, d, e) PARAMETERS_4(a, b, c, d), __typeof__(e) p5
+#define PARAMETERS_1(a)             , typeof(a) p1
+#define PARAMETERS_2(a, b)          PARAMETERS_1(a), typeof(b) p2
+#define PARAMETERS_3(a, b, c)       PARAMETERS_2(a, b), typeof(c) p3
+#define PARAMETERS_4(a, b, c, d)    PARAMETERS_3(a, b, c), typeof(d) p4
+#define PARAMETERS_5(a, b, c, d, e) PARAMETERS_4(a, b, c, d), typeof(e) p5
 #define ARGUMENTS_0
 #define ARGUMENTS_1 p1
 #define ARGUMENTS_2 p1, p2

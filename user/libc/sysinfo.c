@@ -44,7 +44,7 @@ int sysinfo(struct sysinfo *info)
 {
     const struct node_activity a = shoal_activity();
     const struct system_info machine = shoal_machine();
-    _Static_assert(LOAD_ONE == 1 << SI_LOAD_SHIFT, "the scale of the loads");
+    static_assert(LOAD_ONE == 1 << SI_LOAD_SHIFT, "the scale of the loads");
     *info = (struct sysinfo){.uptime = (long)((os_clock(CLOCK_ID_MONOTONIC_NS) + NS_PER_S - 1) / NS_PER_S),
                              .loads = {a.loads[0], a.loads[1], a.loads[2]},
                              .totalram = machine.usable_bytes,

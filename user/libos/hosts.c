@@ -49,7 +49,7 @@ static void compare(const struct cluster_node *node, void *context)
 {
     struct search *s = context;
     char name[NODE_HOST_NAME_BYTES] = "";
-    _Static_assert(sizeof name > sizeof node->name, "room for a final 0");
+    static_assert(sizeof name > sizeof node->name, "room for a final 0");
     memcpy(name, node->name, sizeof node->name);
     if (!name[0] || (s->name ? !ascii_same_in_any_case(name, s->name) : node->ipv4 != s->ipv4))
         return;

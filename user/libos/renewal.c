@@ -31,7 +31,7 @@ struct renewer {
     uint32_t count; /* of its trees. It has a thread while this is not 0 */
     struct trees trees;
 };
-_Static_assert(sizeof(struct renewer) <= PAGE_BYTES, "it takes one page");
+static_assert(sizeof(struct renewer) <= PAGE_BYTES, "it takes one page");
 
 static struct os_mutex lock;
 static struct renewer *renewers;

@@ -9,7 +9,7 @@
 
 #include "ptrace/tracee.h"
 
-_Static_assert(SYS_enter == 21, "guest.S");
+static_assert(SYS_enter == 21, "guest.S");
 
 struct sys_result guest_run(void *xmm);
 

@@ -88,7 +88,7 @@ struct alternate_stack {
 
 /* A thread of the guest. */
 struct task {
-    _Alignas(16) uint8_t xmm[256];
+    alignas(16) uint8_t xmm[256];
     struct ipc_buffer *ipc;
     struct guest_state *guest; /* in the IPC buffer */
     jmp_buf call_failed;
@@ -168,8 +168,8 @@ void *readable(const void *at, size_t bytes);
 void *writable(void *at, size_t bytes);
 const char *guest_string(const char *at);
 bool is_guest_string(const char *at);
-#define IN(pointer)           ((__typeof__(pointer))readable(pointer, sizeof *(pointer)))
-#define OUT(pointer)          ((__typeof__(pointer))writable(pointer, sizeof *(pointer)))
+#define IN(pointer)           ((typeof(pointer))readable(pointer, sizeof *(pointer)))
+#define OUT(pointer)          ((typeof(pointer))writable(pointer, sizeof *(pointer)))
 #define IN_OPTIONAL(pointer)  ((pointer) ? IN(pointer) : NULL)
 #define OUT_OPTIONAL(pointer) ((pointer) ? OUT(pointer) : NULL)
 struct iovec;
@@ -259,7 +259,7 @@ struct linux_siginfo {
         uint8_t padding[112];
     };
 };
-_Static_assert(sizeof(struct linux_siginfo) == 128, "siginfo_t");
+static_assert(sizeof(struct linux_siginfo) == 128, "siginfo_t");
 
 /* sigio.c: the reason of a signal that F_SETSIG has chosen, and what its value means. */
 enum { SIGNAL_OWN_INPUT = SIGNAL_OWN_REASONS - 1 };

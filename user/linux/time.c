@@ -105,7 +105,7 @@ struct linux_timex {
     struct timeval now;
     long tick_us, rest[14];
 };
-_Static_assert(sizeof(struct linux_timex) == 208, "struct timex");
+static_assert(sizeof(struct linux_timex) == 208, "struct timex");
 
 /* The cluster steers the clock. This shows a clock that no program steers, and lets none do so. */
 LINUX_CALL(clock_adjtime, int clock, struct linux_timex *state)

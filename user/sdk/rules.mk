@@ -57,13 +57,13 @@ $(SDK).stamp: $(SDK_SOURCES) $(SDK_LIBS) $(PROGRAM_LD) $(IDL_STAMP) $(NEWLIB_STA
 	@cp -r user/libc/newlib user/libc/include $(SDK)/libc && cp -r $(NEWLIB)/include $(SDK)/libc/base
 	@cp user/sdk/examples/*.c $(SDK)/examples
 	@cp $(SDK_LIBS) $(PROGRAM_LD) $(SDK)/lib
-	@sed -e 's|@CFLAGS@|$(filter-out -g -O2,$(USER_CFLAGS))|' -e 's|@LDFLAGS@|$(filter-out -T $(PROGRAM_LD) $(WHOLE_LDFLAGS),$(PROGRAM_LDFLAGS))|' \
+	@sed -e 's|@CFLAGS@|$(filter-out -g -O2 $(STANDARD),$(USER_CFLAGS)) $(OLDER_STANDARD)|' -e 's|@LDFLAGS@|$(filter-out -T $(PROGRAM_LD) $(WHOLE_LDFLAGS),$(PROGRAM_LDFLAGS))|' \
 	  -e 's|@LIBS@|$(notdir $(SDK_LIBS))|' user/sdk/shoal-cc.in >$(SDK)/bin/shoal-cc
 	@chmod 755 $(SDK)/bin/shoal-cc
 	@touch $@
 
 .PHONY: sdk
-sdk: build $(SDK).stamp
+sdk: build $(SDK).stamp setup-sdk
 	@echo 'build/sdk is ready: build/sdk/bin/shoal-cc hello.c -o hello  (docs/programming/sdk.md)'
 
 test-needs: $(SDK).stamp

@@ -106,8 +106,8 @@ struct captured_watch {
 #define PAGE_BATCH_ENTRIES 256u
 #define PAGE_BATCH_PAGES   64u
 #define PAGE_UNCHANGED     1u /* in an entry: the page is as the last batch that had it, and is not in `pages` */
-#define PAGE_GAP           2u /* in an entry: there are no private pages from here up to the address in the next entry */
-#define PAGE_BATCH_END     0x7ffffffff000ull /* no page of a process lies beyond */
+#define PAGE_GAP       2u /* in an entry: there are no private pages from here up to the address in the next entry */
+#define PAGE_BATCH_END 0x7ffffffff000ull /* no page of a process lies beyond */
 
 /* Which entries a batch of a process has. */
 enum page_listing {

@@ -6,7 +6,7 @@
 #define DEVICE_INODES               (5ull << 32)
 #define DEVICE_NUMBER(major, minor) ((uint32_t)(major) << 20 | (minor))
 #define DEVICE_MAJOR(number)        ((uint32_t)(number) >> 20)
-#define DEVICE_MINOR(number)        ((uint32_t)(number)&0xfffff)
+#define DEVICE_MINOR(number)        ((uint32_t)(number) & 0xfffff)
 
 #define DEVICE_NULL        DEVICE_NUMBER(1, 3)
 #define DEVICE_ZERO        DEVICE_NUMBER(1, 5)

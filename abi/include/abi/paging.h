@@ -20,7 +20,7 @@ enum {
 #define MEMORY_BYTES_MAX (16ull << 30)
 /* The result of MEMORY_TAKE_DIRTY. */
 #define DIRTY_OFFSET(run) (((run) >> 32) * PAGE_BYTES)
-#define DIRTY_BYTES(run)  (((run)&UINT32_MAX) * PAGE_BYTES)
+#define DIRTY_BYTES(run)  (((run) & UINT32_MAX) * PAGE_BYTES)
 
 /* vm_protect may grant whatever the Memory handle allowed, and the first access may be none. Unmapping frees the pages
  * of a private Memory that has no handle. */

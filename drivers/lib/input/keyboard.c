@@ -13,7 +13,7 @@ static const char shifted[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZ!@#$%^&*()\r\033\177\t 
 static const char keypad[] = "/*-+\r1234567890.";
 static const char *const navigation[] = {"\033[2~", "\033[H", "\033[5~", "\033[3~", "\033[F",
                                          "\033[6~", "\033[C", "\033[D",  "\033[B",  "\033[A"};
-_Static_assert(sizeof plain - 1 == KEY_CAPS_LOCK - KEY_FIRST && sizeof shifted == sizeof plain, "a character per key");
+static_assert(sizeof plain - 1 == KEY_CAPS_LOCK - KEY_FIRST && sizeof shifted == sizeof plain, "a character per key");
 
 static bool caps_lock;
 

@@ -33,7 +33,7 @@ struct descriptor {
 
 static struct dma {
     volatile struct descriptor tx[TX_ENTRIES], rx[];
-} * dma;
+} *dma;
 static uint64_t dma_bus;
 static struct frame_buffers tx_buffers, rx_buffers[RECEIVE_RING_MAX / RX_GROUP];
 

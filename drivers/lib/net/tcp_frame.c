@@ -74,7 +74,7 @@ struct netdev_tcp tcp_frame_cut(uint8_t *frame, const struct netdev_tcp *whole, 
     struct netdev_tcp part = *whole;
     part.bytes = smaller(whole->bytes - offset, whole->data_at + most);
     if (part.bytes + offset < whole->bytes)
-        frame[part.tcp_at + TCP_FLAGS] &= (uint8_t) ~(TCP_FIN | TCP_PSH);
+        frame[part.tcp_at + TCP_FLAGS] &= (uint8_t)~(TCP_FIN | TCP_PSH);
     if (!part.is_ipv6)
         put16(frame + part.ip_at + IPV4_ID, get16(frame + part.ip_at + IPV4_ID) + number);
     tcp_frame_advance(frame, &part, offset);

@@ -1,7 +1,7 @@
 /* The steps of an upgrade. The `upgrade` command decides their order. */
 #include "service_private.h"
 
-_Static_assert(NODES_MAX * sizeof(struct cluster_version) <= CLUSTER_VERSIONS_ROWS_MAX, "one answer holds them");
+static_assert(NODES_MAX * sizeof(struct cluster_version) <= CLUSTER_VERSIONS_ROWS_MAX, "one answer holds them");
 
 static uint32_t level_now(void)
 {

@@ -63,7 +63,7 @@ static inline void leaf_unlock(struct leaf_lock *lock)
 
 /* CPUs that sharers mark for the next holder. A mark that is there already costs only a read. */
 struct cpu_marks {
-    _Alignas(64) uint64_t words[CPUS_MAX / 64];
+    alignas(64) uint64_t words[CPUS_MAX / 64];
 };
 
 static inline void marks_add(struct cpu_marks *marks, uint32_t cpu)

@@ -3,7 +3,6 @@
  * would underload heavy domains, which cannot hold two replicas of a key. */
 #include <base/assert.h>
 #include <hashring/hashring.h>
-#include <stdbool.h>
 
 #define ONE       (1ull << 32) /* fractions have 32 bits */
 #define RATE_FULL (ONE << 12)  /* of a domain that should hold every key */

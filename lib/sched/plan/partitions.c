@@ -10,7 +10,7 @@
 #define PLAN_VERSION    2u
 #define GROUPS_VERSION  3u
 
-_Static_assert(PARTITION_BYTES + 2 * SCHED_RECORD_BYTES < SCHED_BATCH_BYTES, "a record fits one batch");
+static_assert(PARTITION_BYTES + 2 * SCHED_RECORD_BYTES < SCHED_BATCH_BYTES, "a record fits one batch");
 
 const struct job_partition_row *partition_next(const struct sched *s, const char **names)
 {

@@ -1,7 +1,6 @@
 /* Dates in UTC. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define DAY_MINUTES 1440u

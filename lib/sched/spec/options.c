@@ -6,6 +6,7 @@
 #include <sched/licenses.h>
 #include <sched/mail.h>
 #include <sched/node_ranges.h>
+#include <stdckdint.h>
 #include <string.h>
 
 #include "calendar.h"
@@ -42,7 +43,7 @@ static bool read_quantity(const char *text, const struct unit *units, uint64_t *
     text += strspn(text, " ");
     while (units->name && !matches(text, units->name))
         units++;
-    if (!digits || !units->name || __builtin_mul_overflow(value, units->scale, &value))
+    if (!digits || !units->name || ckd_mul(&value, value, units->scale))
         return false;
     *out = value / divisor;
     return true;
@@ -668,7 +669,7 @@ static const struct option {
     {"command", sched_draft_command, false, "a program and its arguments"},
 };
 
-_Static_assert(sizeof options / sizeof options[0] <= 128, "`given` has a bit for each option");
+static_assert(sizeof options / sizeof options[0] <= 128, "`given` has a bit for each option");
 
 bool sched_draft_has(const struct sched_draft *d, const char *key)
 {

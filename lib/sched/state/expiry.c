@@ -17,7 +17,7 @@
 #define AHEAD_S             86400u /* `latest_s` is raised by this much more, so that few dates change it */
 #define VERSION_WITH_LATEST 2u
 
-_Static_assert(STEPS + 2 <= SCHED_MARKS_MAX, "the oldest mark, those of the steps, and a new one");
+static_assert(STEPS + 2 <= SCHED_MARKS_MAX, "the oldest mark, those of the steps, and a new one");
 
 static void store(struct sched *s)
 {

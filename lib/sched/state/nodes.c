@@ -41,7 +41,7 @@ struct sched_node *sched_add_node(struct sched *s, uint32_t node)
         uint32_t capacity = 1;
         while (capacity < node)
             capacity *= 2;
-#define GROW(member, entries) s->member = grown(s, s->member, sizeof(__typeof__(s->member[0])[entries]), capacity);
+#define GROW(member, entries) s->member = grown(s, s->member, sizeof(typeof(s->member[0])[entries]), capacity);
         NODE_ARRAYS(GROW)
         if (s->error)
             return NULL;

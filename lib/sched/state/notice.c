@@ -17,7 +17,7 @@
 
 static void put_text(struct wire_writer *w, const char *text)
 {
-    _Static_assert(JOB_TEXT_MAX == UINT8_MAX && MAIL_USERS_BYTES == UINT8_MAX, "the length is one byte");
+    static_assert(JOB_TEXT_MAX == UINT8_MAX && MAIL_USERS_BYTES == UINT8_MAX, "the length is one byte");
     const uint8_t length = strlen(text) < UINT8_MAX ? (uint8_t)strlen(text) : UINT8_MAX;
     wire_put_u8(w, length);
     wire_put_bytes(w, text, length);

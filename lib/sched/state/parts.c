@@ -22,9 +22,9 @@
 #define MEMORY_FRACTION 64u /* of the smallest node, whose tables may take an eighth */
 #define OWNER_FRACTION  2u
 
-_Static_assert(CAPACITY_MIN / OWNER_FRACTION >= SCHED_LARGE_ITEMS_MAX, "the largest job fits a share");
-_Static_assert(PART_HEAD_BYTES + PART_BYTES + HEAD_BYTES + 2 * SCHED_RECORD_BYTES <= SCHED_BATCH_BYTES, "a part fits");
-_Static_assert(CAPACITY_MAX + 2 * SCHED_LARGE_SPEC_MAX < PARTS_MAX * PART_BYTES, "a replacement finds numbers");
+static_assert(CAPACITY_MIN / OWNER_FRACTION >= SCHED_LARGE_ITEMS_MAX, "the largest job fits a share");
+static_assert(PART_HEAD_BYTES + PART_BYTES + HEAD_BYTES + 2 * SCHED_RECORD_BYTES <= SCHED_BATCH_BYTES, "a part fits");
+static_assert(CAPACITY_MAX + 2 * SCHED_LARGE_SPEC_MAX < PARTS_MAX * PART_BYTES, "a replacement finds numbers");
 
 struct sched_part {
     uint8_t *loaded; /* its value, until all records are loaded */

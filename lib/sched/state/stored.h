@@ -55,8 +55,7 @@
 #define RETRY_BYTES    (1u + JOB_RETRY_RANKS / 8)
 #define NODE_BYTES     (17u + JOB_LABELS_MAX)
 
-_Static_assert(JOB_SPEC_MAX + ROW_BYTES + HEAD_BYTES + 3 * SCHED_RECORD_BYTES <= SCHED_BATCH_BYTES,
-               "a submission fits");
+static_assert(JOB_SPEC_MAX + ROW_BYTES + HEAD_BYTES + 3 * SCHED_RECORD_BYTES <= SCHED_BATCH_BYTES, "a submission fits");
 
 /* The stored fields, in order: FIELD(bits, member). */
 #define JOB_FIELDS(FIELD)                                                                                              \

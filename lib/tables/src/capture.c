@@ -113,9 +113,9 @@ void tables_capture_cancel(struct tables *t)
 
 static const struct tree_node *next_live(const struct tables *t, struct capture_place *place_out)
 {
-    const struct tree *const trees[PART_DONE] = {
-        [PART_SESSION] = &t->sessions, [PART_KEY] = &t->keys,         [PART_NAME] = &t->names,
-        [PART_LOCK] = &t->locks,       [PART_REQUEST] = &t->requests, [PART_SEGMENT] = &t->segments};
+    const struct tree *const trees[PART_DONE] = {[PART_SESSION] = &t->sessions, [PART_KEY] = &t->keys,
+                                                 [PART_NAME] = &t->names,       [PART_LOCK] = &t->locks,
+                                                 [PART_REQUEST] = &t->requests, [PART_SEGMENT] = &t->segments};
     const struct capture_place *written = &t->capture.written;
     const struct tables_text after = {written->at + 1, written->bytes - 1};
     for (uint32_t part = written->at[0]; part < PART_DONE; part++) {

@@ -2,7 +2,7 @@
  * that sets a large value changes no other key, so the key's revision identifies its segments. */
 #include "state.h"
 
-_Static_assert(TABLES_VALUE_MAX + SEGMENTS_MAX * SEGMENT_BYTES >= TABLES_LARGE_VALUE_MAX, "the largest value fits");
+static_assert(TABLES_VALUE_MAX + SEGMENTS_MAX * SEGMENT_BYTES >= TABLES_LARGE_VALUE_MAX, "the largest value fits");
 
 static struct segment *find(const struct tables *t, uint64_t revision, uint32_t i)
 {

@@ -9,7 +9,7 @@
 
 /* The last settings of a Unix socket are the credentials of who listens on it, or of its peer. */
 enum { SAVED_PID = SAVED_SETTINGS - 4, SAVED_USER, SAVED_GROUP, SAVED_OWNER /* plus 1 */ };
-_Static_assert(SOCKET_SETTINGS <= SAVED_PID, "struct saved_socket has all settings");
+static_assert(SOCKET_SETTINGS <= SAVED_PID, "struct saved_socket has all settings");
 
 static bool has_descriptors(const struct sock *s)
 {

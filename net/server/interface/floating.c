@@ -34,8 +34,8 @@ enum { TERM_MS = 750, ABANDONED_MS = 5000, UNEXPLAINED_MS = 1500 };
 enum { DRIFT_DIVISOR = 50 };
 enum { PROBES = 4, PROBE_MS = 250, ANNOUNCEMENTS = 3, ANNOUNCE_MS = 1000 };
 enum { CLAIMS_OF_A_RIVAL = 5, RIVAL_MS = 2000 }; /* a previous holder objects fewer times */
-_Static_assert(TERM_MS<PROBES * PROBE_MS && TERM_MS> 3 * CLUSTER_ADDRESS_RENEW_MS, "rules 1 and 2");
-_Static_assert(PROBES *PROBE_MS >= MS_PER_S, "rule 5");
+static_assert(TERM_MS < PROBES * PROBE_MS && TERM_MS > 3 * CLUSTER_ADDRESS_RENEW_MS, "rules 1 and 2");
+static_assert(PROBES * PROBE_MS >= MS_PER_S, "rule 5");
 
 static struct {
     ip4_addr_t address; /* 0: none is configured */

@@ -12,7 +12,7 @@
 
 enum { FAREWELL_US = 120000000 }; /* for the detached streams of a member that has left */
 
-_Static_assert(sizeof(struct member_identity) == NET_JOIN_IDENTITY_MAX, "net.join");
+static_assert(sizeof(struct member_identity) == NET_JOIN_IDENTITY_MAX, "net.join");
 
 static struct member *members;
 static struct index keyed;

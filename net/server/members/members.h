@@ -50,7 +50,7 @@ struct member_socket {
     struct greeting *call;
 };
 
-#define MEMBER_SOCKET_OF(link, field) ((struct member_socket *)((char *)(link)-offsetof(struct member_socket, field)))
+#define MEMBER_SOCKET_OF(link, field) ((struct member_socket *)((char *)(link) - offsetof(struct member_socket, field)))
 
 static inline bool member_has_left(const struct member *m)
 {

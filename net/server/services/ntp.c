@@ -63,7 +63,7 @@ static void pause_asking(uint32_t seconds)
     asked->next_ns = os_clock(CLOCK_ID_MONOTONIC_NS) + asked->pause_s * NS_PER_S;
 }
 
-__typeof__(udp_sendto) ntp_send; /* net/rules.mk redirects the client's calls */
+typeof(udp_sendto) ntp_send; /* net/rules.mk redirects the client's calls */
 
 lwip_err_t ntp_send(struct udp_pcb *pcb, struct pbuf *request, const ip_addr_t *address, uint16_t port)
 {

@@ -7,7 +7,7 @@
 
 #include <os/watch_view.h>
 
-_Static_assert(sizeof(struct socket_view) <= PAGE_BYTES && POLL_INPUT_ENDED <= UINT8_MAX, "struct socket_view");
+static_assert(sizeof(struct socket_view) <= PAGE_BYTES && POLL_INPUT_ENDED <= UINT8_MAX, "struct socket_view");
 
 struct view {
     struct chain in_all, in_withdrawn;

@@ -18,7 +18,7 @@ static uint64_t repeat(void *routine, size_t bytes, size_t count)
 {
     uint64_t result = 0;
     while (count--)
-        result = ((uint64_t(*)(size_t))routine)(bytes);
+        result = ((uint64_t (*)(size_t))routine)(bytes);
     return result;
 }
 

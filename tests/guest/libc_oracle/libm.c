@@ -6,14 +6,8 @@
 #include <inttypes.h>
 #include <math.h>
 
-#define ONE(name, ulps)                                                                                                \
-    {                                                                                                                  \
-#name, ulps, .one = name, .one_float = name##f, .one_long = name##l                                            \
-    }
-#define TWO(name, ulps)                                                                                                \
-    {                                                                                                                  \
-#name, ulps, .two = name, .two_float = name##f, .two_long = name##l                                            \
-    }
+#define ONE(name, ulps) {#name, ulps, .one = name, .one_float = name##f, .one_long = name##l}
+#define TWO(name, ulps) {#name, ulps, .two = name, .two_float = name##f, .two_long = name##l}
 
 /* 0: the result is exact, or rounded once. */
 static const struct function {

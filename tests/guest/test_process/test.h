@@ -22,10 +22,7 @@ struct test_case {
     const char *name;
     void (*run)(void);
 };
-#define CASE(name)                                                                                                     \
-    {                                                                                                                  \
-#name, name                                                                                                    \
-    }
+#define CASE(name) {#name, name}
 extern const struct test_case process_cases[], signal_cases[], terminal_cases[], memory_cases[], thread_cases[],
     tree_cases[];
 extern const struct test_case mapping_cases[], large_cases[], readiness_cases[], race_cases[], busy_pipe_cases[];

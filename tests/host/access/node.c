@@ -106,7 +106,7 @@ err_t broker_call(handle_t authority, const struct self_request *request, struct
     return E_OK;
 }
 
-WRAP(time_t, time, (time_t * unused))
+WRAP(time_t, time, (time_t *unused))
 {
     return world->date_s;
 }

@@ -40,7 +40,7 @@ enum {
 };
 
 #define REG(offset)    registers[(offset) / 4]
-#define BIT(offset, n) (REG(offset) >> (n)&1)
+#define BIT(offset, n) (REG(offset) >> (n) & 1)
 
 static uint32_t registers[BAR_BYTES / 4];
 static uint32_t eec = 0x10010;

@@ -87,7 +87,7 @@ extern struct cluster {
     uint32_t key_count, commits;
     struct node_set others;      /* members beside node 1. They are up and registered, and run nothing */
     uint32_t registration_reads; /* of those */
-} * cluster;
+} *cluster;
 
 void cluster_boot(bool is_new);
 /* Another node joins, or boots again. */

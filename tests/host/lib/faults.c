@@ -7,7 +7,7 @@
 static struct {
     _Atomic unsigned steps, failing;
     bool lasting;
-} * plan;
+} *plan;
 
 void fault_arm(unsigned step, bool lasting)
 {

@@ -54,7 +54,7 @@ static void see(uint32_t card, const uint8_t *frame, uint32_t bytes)
     }
 }
 
-#define START_BOND(cards, ...) (nic.further_cards = (cards)-1, nic.sees = see, nic.mirrors = true, START(__VA_ARGS__))
+#define START_BOND(cards, ...) (nic.further_cards = (cards) - 1, nic.sees = see, nic.mirrors = true, START(__VA_ARGS__))
 
 static uint32_t link_count;
 

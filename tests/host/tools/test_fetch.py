@@ -235,13 +235,13 @@ def test_a_bundle_needs_neither_mirror_nor_cache(world):
 def test_the_spdx_list_has_versions_hashes_and_licences(world, monkeypatch):
     world.fetch()
     monkeypatch.chdir(world.folder / "first")
-    document = json.loads(spdx.document("9.9", 0, [world.record()], {"tzdata": ("2026a-1", "NOASSERTION")}))
+    document = json.loads(spdx.document("9.9", 0, [world.record()], {"tzdata": ("2026a-1", "NOASSERTION")}, "16.2.0"))
     packages = {row["name"]: row for row in document["packages"]}
     assert (packages["demo"]["versionInfo"], packages["demo"]["licenseConcluded"]) == ("1.2.3-1", "MIT")
     for path in (world.root / "pool").iterdir():
         assert packages[path.name]["checksums"][0]["checksumValue"] == hashlib.sha256(path.read_bytes()).hexdigest()
     known = {row["SPDXID"] for row in [document, *packages.values()]}
-    assert len(known) == 7
+    assert len(known) == 8 and packages["libgcc"]["versionInfo"] == "16.2.0"
     assert all({row["spdxElementId"], row["relatedSpdxElement"]} <= known for row in document["relationships"])
 
 

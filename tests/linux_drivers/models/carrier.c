@@ -21,7 +21,7 @@ static struct dma {
         uint8_t unused, command, status, rest[3];
     } rx[SLOTS], tx[SLOTS];
     uint8_t in[SLOTS][SLOT_BYTES], out[SLOT_BYTES];
-} * dma;
+} *dma;
 static volatile uint32_t *registers;
 static uint32_t rx_next, tx_next;
 static handle_t irq;

@@ -56,8 +56,8 @@ static void compare_read(struct opener *o, int fd, uint64_t offset)
 
 static void allocate_or_punch(struct opener *o, int fd, uint64_t offset)
 {
-    static const int modes[] = {
-        [ALLOCATE_INSIDE] = FALLOC_FL_KEEP_SIZE, [ALLOCATE_PUNCH] = FALLOC_FL_KEEP_SIZE | FALLOC_FL_PUNCH_HOLE};
+    static const int modes[] = {[ALLOCATE_INSIDE] = FALLOC_FL_KEEP_SIZE,
+                                [ALLOCATE_PUNCH] = FALLOC_FL_KEEP_SIZE | FALLOC_FL_PUNCH_HOLE};
     const enum allocate_action action = ALLOCATE_GROW + below(3);
     const uint64_t most = below(2) ? 2000 : 140000;
     const uint64_t bytes = 1 + (action == ALLOCATE_PUNCH ? random_offset() : below(most));

@@ -65,7 +65,7 @@ static void scheduler_retry(struct sched_job *job)
         bits[rank / 8] |= (uint8_t)(!model->ranks[rank].has_succeeded << rank % 8);
     for (const struct sched_task *task = job->tasks; task; task = task->next)
         if (task->row.state != TASK_ENDED)
-            bits[task->row.rank / 8] &= (uint8_t) ~(1u << task->row.rank % 8);
+            bits[task->row.rank / 8] &= (uint8_t)~(1u << task->row.rank % 8);
     if (!sched_retry(s, job, 0, bits, world.refusal))
         return;
     model->was_retried = true;

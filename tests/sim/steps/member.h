@@ -18,7 +18,7 @@ struct member {
     struct rank {
         enum stage stage;
         uint32_t printed;
-    } * ranks;
+    } *ranks;
     uint32_t running;
     uint64_t gathered_bytes;
 };

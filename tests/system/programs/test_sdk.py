@@ -36,13 +36,13 @@ int main(int argc, char **argv)
 CMAKE_PROJECTS = {
     "library/answer.c": "int answer(void) { return 42; }",
     "library/answer.pc": "Name: answer\nDescription: test\nVersion: 1\nCflags: -DEXTRA=5\nLibs: -lanswer -lm\n",
-    "library/CMakeLists.txt": """cmake_minimum_required(VERSION 3.21)
+    "library/CMakeLists.txt": """cmake_minimum_required(VERSION 4.4)
         project(answer C)
         add_library(answer answer.c)
         install(TARGETS answer)
         install(FILES answer.pc DESTINATION lib/pkgconfig)""",
     "program/main.c": "int answer(void); int main(void) { return answer() + EXTRA; }",
-    "program/CMakeLists.txt": """cmake_minimum_required(VERSION 3.21)
+    "program/CMakeLists.txt": """cmake_minimum_required(VERSION 4.4)
         project(program)
         find_package(Threads REQUIRED)
         find_package(PkgConfig REQUIRED)
@@ -100,3 +100,13 @@ def test_a_program_outside_the_tree(sdk, tmp_path, node):
     cluster.wait_quorum((1,), HANG_S)
     result = cluster.exec(1, "outside-lock", limit=HANG_S)
     assert result.status == 0 and result.text.startswith("held, fence "), result
+
+
+@pytest.mark.gate
+def test_the_sdk_works_with_debians_own_clang(sdk, tmp_path):
+    """Shoal is written in C23, but the SDK's headers and libraries must serve the compilers that its users had before."""
+    headers = sorted(path.relative_to(sdk / "include") for name in ("shoal", "os") for path in (sdk / "include" / name).glob("*.h"))
+    (tmp_path / "headers.c").write_text("".join(f"#include <{header}>\n" for header in headers))
+    (tmp_path / "old.c").write_text("int sum(a, b) int a, b; { return a + b; }\ntypedef int bool;\n")
+    subprocess.run([sdk / "bin/shoal-cc", "headers.c", "old.c", sdk / "examples/lock.c"], cwd=tmp_path, check=True,
+                   env={"PATH": "/usr/bin:/bin"})

@@ -10,7 +10,7 @@
 /* `subject` is the Process, for its private pages, or a Memory that begins at the address `base`. */
 static void write_resident(handle_t subject, uint64_t base, struct core_range range)
 {
-    static _Alignas(PAGE_BYTES) uint8_t pages[PAGE_BATCH_PAGES][PAGE_BYTES];
+    static alignas(PAGE_BYTES) uint8_t pages[PAGE_BATCH_PAGES][PAGE_BYTES];
     struct page_batch batch = {.next = range.start - base, .end = range.end - base, .pages = (uint64_t)pages};
     while (batch.next < batch.end) {
         const err_t err = capture(OP_CAPTURE_PAGES, subject, (uint64_t)&batch, NULL, 0).err;

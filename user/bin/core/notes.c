@@ -21,7 +21,7 @@ struct status_note {
     uint64_t general[15], call, rip, cs, rflags, rsp, ss, fs_base, other_segments[5];
     uint64_t has_vectors;
 };
-_Static_assert(sizeof(struct status_note) == 336, "elf_prstatus");
+static_assert(sizeof(struct status_note) == 336, "elf_prstatus");
 
 struct process_note {
     uint64_t state, flags;
@@ -29,13 +29,13 @@ struct process_note {
     struct core_ids ids;
     char name[16], arguments[80];
 };
-_Static_assert(sizeof(struct process_note) == 136, "elf_prpsinfo");
+static_assert(sizeof(struct process_note) == 136, "elf_prpsinfo");
 
 struct signal_note {
     int32_t signal, error, code, padding;
     uint64_t address, rest[13];
 };
-_Static_assert(sizeof(struct signal_note) == 128, "siginfo_t");
+static_assert(sizeof(struct signal_note) == 128, "siginfo_t");
 
 bool is_linux(void)
 {

@@ -198,7 +198,7 @@ struct answer {
     uint64_t next;
     uint32_t bytes;
     handle_t related;
-    _Alignas(8) uint8_t record[3900];
+    alignas(8) uint8_t record[3900];
 };
 
 /* False: E_NOT_FOUND. Refuses the checkpoint if the server does. */

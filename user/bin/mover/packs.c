@@ -210,7 +210,7 @@ static int read_block(uint32_t index, uint32_t block, char *pages)
 /* It needs less memory than pack_page(), which matters beside the running task. */
 const void *pack_peek(uint32_t index, uint32_t slot)
 {
-    static _Alignas(8) char pages[BLOCK_BYTES];
+    static alignas(8) char pages[BLOCK_BYTES];
     static uint64_t held = UINT64_MAX;
     const uint64_t wanted = (uint64_t)index << 32 | slot / BLOCK_PAGES;
     if (held != wanted) {
@@ -226,7 +226,7 @@ const void *pack_page(uint32_t index, uint32_t slot)
     static struct cached {
         uint32_t index, block;
         uint64_t used_at; /* 0: it is empty */
-        _Alignas(8) char pages[BLOCK_BYTES];
+        alignas(8) char pages[BLOCK_BYTES];
     } cache[CACHE_BLOCKS];
     static uint64_t uses;
     struct cached *c = cache, *oldest = cache;

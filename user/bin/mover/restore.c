@@ -84,7 +84,7 @@ static void restore_members(void)
 handle_t make_ended(const struct captured_object *object)
 {
     const handle_t budget = create(os_budget(), OBJECT_BUDGET, UINT64_MAX, 1, BUDGET_BY_USE);
-    const handle_t process = create(budget, OBJECT_PROCESS, (uint64_t) "", 0, PRIORITY_NORMAL);
+    const handle_t process = create(budget, OBJECT_PROCESS, (uint64_t)"", 0, PRIORITY_NORMAL);
     handle_t handle = object->type == OBJECT_BUDGET ? budget : process;
     if (object->type != OBJECT_BUDGET && object->type != OBJECT_PROCESS)
         handle =

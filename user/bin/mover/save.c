@@ -64,7 +64,7 @@ struct capture capture;
 static struct process {
     handle_t handle;
     uint64_t serial, budget;
-} * processes;
+} *processes;
 static size_t process_count;
 static handle_t budget; /* of the whole task */
 static jmp_buf next_try;

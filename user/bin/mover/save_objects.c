@@ -13,7 +13,7 @@
 static struct view {
     size_t object;
     uint64_t offset, end;
-} * views;
+} *views;
 static size_t view_count;
 static struct map known_views;
 

@@ -17,9 +17,9 @@ err_t server_load(handle_t object, enum saved_kind what, uint64_t subject, const
 static handle_t connect(enum server_kind server, uint32_t user)
 {
     static const char *const paths[] = {[TO_DATA] = "/svc/fs", [TO_NET] = "/svc/net", [TO_IMAGES] = "/svc/images"};
-    static const uint32_t slots[SERVERS] = {
-        [TO_NAMES] = STARTUP_NAMES, [TO_PROCESSES] = MOVER_CONTROL, [TO_OUTPUT] = MOVER_OUTPUT,
-        [TO_ERRORS] = MOVER_ERRORS, [TO_CLUSTER] = STARTUP_CLUSTER, [TO_REGISTRATION] = STARTUP_EXTRA};
+    static const uint32_t slots[SERVERS] = {[TO_NAMES] = STARTUP_NAMES,     [TO_PROCESSES] = MOVER_CONTROL,
+                                            [TO_OUTPUT] = MOVER_OUTPUT,     [TO_ERRORS] = MOVER_ERRORS,
+                                            [TO_CLUSTER] = STARTUP_CLUSTER, [TO_REGISTRATION] = STARTUP_EXTRA};
     handle_t processes, handle = HANDLE_NONE;
     if (server == TO_NAMES && user != OWNER_ADMIN) {
         const struct saved_process_handle service = {.kind = badge_of_user(user), .user = user};

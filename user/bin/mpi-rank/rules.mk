@@ -11,7 +11,7 @@ $(USER)/pmix/main.o: user/bin/mpi-rank/server/main.c user/bin/mpi-rank/server/li
 $(USER)/pmix/channel.o: user/lib/mpi/channel.c
 $(USER)/pmix/main.o $(USER)/pmix/channel.o: $(wildcard user/lib/mpi/include/mpi/*.h)
 	@$(MAKE_FOLDER)
-	@$(COMPILE) --target=x86_64-linux-gnu -std=gnu11 -O2 -fPIE $(WARN) $(MPI_INCLUDE) -c $(filter %.c,$^) -o $@
+	@$(COMPILE) --target=x86_64-linux-gnu $(STANDARD) -O2 -fPIE $(WARN) $(MPI_INCLUDE) -c $(filter %.c,$^) -o $@
 $(USER)/pmix/pmix-server: $(USER)/pmix/main.o $(USER)/pmix/channel.o
 	@$(CLANG) --target=x86_64-linux-gnu -fuse-ld=lld -pie -s \
 		-Wl,--defsym=accept=accept_for_library,--export-dynamic-symbol=accept $^ -o $@

@@ -26,7 +26,7 @@ static struct source {
     struct shown_name name;
     bool has_head;
     uint8_t head[HEAD_BYTES];
-} * sources; /* with the same index */
+} *sources; /* with the same index */
 static size_t count;
 
 static void add(uint64_t start, uint64_t end, const struct shown_name *name)

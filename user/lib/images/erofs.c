@@ -139,9 +139,9 @@ err_t erofs_inode(const struct erofs *fs, uint64_t number, struct file_attribute
                   struct erofs_data *data_out)
 {
     /* By the top four bits of a Linux mode. */
-    static const uint8_t kinds[16] = {
-        [1] = FILE_PIPE,    [2] = FILE_ENDPOINT, [4] = FILE_DIRECTORY, [6] = FILE_ENDPOINT,
-        [8] = FILE_REGULAR, [10] = FILE_SYMLINK, [12] = FILE_SOCKET};
+    static const uint8_t kinds[16] = {[1] = FILE_PIPE,     [2] = FILE_ENDPOINT, [4] = FILE_DIRECTORY,
+                                      [6] = FILE_ENDPOINT, [8] = FILE_REGULAR,  [10] = FILE_SYMLINK,
+                                      [12] = FILE_SOCKET};
     struct extended_inode inode;
     uint64_t end;
     TRY(read_inode(fs, number, &inode, &end));

@@ -31,7 +31,7 @@ uint32_t ending_of_timeout(uint64_t limit_ms)
 
 uint32_t ending_of_shortage(uint32_t code, uint32_t shortage, uint64_t limit_bytes)
 {
-    _Static_assert(SHORTAGES <= SHORTAGE_MASK + 1, "a stored format");
+    static_assert(SHORTAGES <= SHORTAGE_MASK + 1, "a stored format");
     return with_limit(limit_bytes % MIB ? 0 : limit_bytes / MIB, SPACE_SHIFT) | shortage << SHORTAGE_SHIFT |
            (code & PLAIN_MASK);
 }

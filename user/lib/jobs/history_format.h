@@ -37,8 +37,8 @@ struct spec_part {
     uint8_t bytes[];
 };
 
-_Static_assert(sizeof(struct frame) == 24 && sizeof(struct task_attempt) == 56 && sizeof(struct job_summary) == 416,
-               "these are stored");
+static_assert(sizeof(struct frame) == 24 && sizeof(struct task_attempt) == 56 && sizeof(struct job_summary) == 416,
+              "these are stored");
 
 static inline uint32_t frame_size(const struct frame *frame)
 {

@@ -51,7 +51,7 @@ struct index_node {
     struct index_entry entries[]; /* by number */
 };
 
-_Static_assert(sizeof(struct index_node) == 48 && sizeof(struct index_entry) == 344, "these are stored");
+static_assert(sizeof(struct index_node) == 48 && sizeof(struct index_entry) == 344, "these are stored");
 
 static inline size_t index_node_size(const struct index_node *node)
 {

@@ -2,7 +2,7 @@
 #include <jobs/registration.h>
 #include <stdio.h>
 
-_Static_assert(sizeof(struct registration) <= CLUSTER_ELECTED_VALUE_MAX, "it is the value of an election");
+static_assert(sizeof(struct registration) <= CLUSTER_ELECTED_VALUE_MAX, "it is the value of an election");
 
 err_t registration_read(handle_t cluster, uint64_t deadline, uint32_t node, uint64_t *fence_out,
                         struct registration *out)

@@ -20,7 +20,7 @@ bool step_record_is_valid(const struct step_record *r)
 struct node_set step_record_nodes(const struct step_record *r)
 {
     struct node_set nodes = {{r->nodes}};
-    _Static_assert(sizeof nodes == sizeof r->nodes + sizeof r->high_nodes, "a record holds any set");
+    static_assert(sizeof nodes == sizeof r->nodes + sizeof r->high_nodes, "a record holds any set");
     if (r->has_high_nodes)
         memcpy(&nodes.words[1], r->high_nodes, sizeof r->high_nodes);
     return nodes;

@@ -17,7 +17,7 @@
 #define NO_PROCESS 1u /* as the owner of a lock */
 #define RETRY_US   50000u
 
-_Static_assert(offsetof(struct step_slot, record.magic) == 0, "step_table_end() clears a slot's first word");
+static_assert(offsetof(struct step_slot, record.magic) == 0, "step_table_end() clears a slot's first word");
 
 static uint64_t deadline(const struct step_table *t)
 {

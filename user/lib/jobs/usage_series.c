@@ -17,7 +17,7 @@ bool series_is_valid(const struct usage_series *s)
 
 static void halve(struct usage_series *s)
 {
-    _Static_assert(SERIES_POINTS % 2 == 0, "points merge in pairs");
+    static_assert(SERIES_POINTS % 2 == 0, "points merge in pairs");
     for (size_t i = 0; i < SERIES_POINTS / 2; i++) {
         const struct usage_point a = s->points[2 * i], b = s->points[2 * i + 1];
         s->points[i] = (struct usage_point){(a.millicores + b.millicores) / 2, (uint32_t)larger(a.pages, b.pages)};

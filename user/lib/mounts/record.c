@@ -9,7 +9,7 @@
 
 #define OPTIONS_BYTES (NET_SITE_PATH_MAX + 64u)
 
-_Static_assert(NET_MOUNTS_MAX <= 32, "a bit for each number");
+static_assert(NET_MOUNTS_MAX <= 32, "a bit for each number");
 
 /* ---- one record ---- */
 

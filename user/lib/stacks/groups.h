@@ -32,7 +32,7 @@ static inline void *checked(void *block)
 
 #define APPEND(array, count, element)                                                                                  \
     do {                                                                                                               \
-        (array) = checked(vector_block_with_room(array, sizeof(__typeof__(*(array))), count, 1, realloc));             \
+        (array) = checked(vector_block_with_room(array, sizeof(typeof(*(array))), count, 1, realloc));                 \
         (array)[(count)++] = (element);                                                                                \
     } while (0)
 

@@ -9,9 +9,9 @@
 
 #include "private.h"
 
-_Static_assert((uint32_t)FILE_IDS_WANT_READ == MAY_READ && (uint32_t)FILE_IDS_WANT_WRITE == MAY_WRITE &&
-                   (uint32_t)FILE_IDS_WANT_EXECUTE == MAY_SEARCH,
-               "the bits of a mode");
+static_assert((uint32_t)FILE_IDS_WANT_READ == MAY_READ && (uint32_t)FILE_IDS_WANT_WRITE == MAY_WRITE &&
+                  (uint32_t)FILE_IDS_WANT_EXECUTE == MAY_SEARCH,
+              "the bits of a mode");
 
 /* ---- who the process is ---- */
 

@@ -48,7 +48,7 @@
 #include <segment.c>
 #include <stats.c>
 
-_Static_assert(MI_SEGMENT_SIZE == HEAP_SLOT_BYTES, "a segment fills a slot, which also aligns it");
+static_assert(MI_SEGMENT_SIZE == HEAP_SLOT_BYTES, "a segment fills a slot, which also aligns it");
 
 /* --- The functions of mimalloc/prim.h. Those that return an int return an error number. --- */
 

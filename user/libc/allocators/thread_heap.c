@@ -35,7 +35,7 @@ static __thread uint32_t calls_left; /* until it gets a heap; 0 if it gets none 
 static struct thread_heap *heaps;
 static volatile int64_t settled; /* the allocated bytes of all threads, without their drifts */
 static int64_t settled_at_discard;
-static _Alignas(64) volatile bool is_paused;
+static alignas(64) volatile bool is_paused;
 static volatile char *barrier_page;
 
 static __attribute__((noinline, cold)) void await_resumption(struct thread_heap *heap)
@@ -164,7 +164,7 @@ static __attribute__((noinline, cold)) void after_growth(struct thread_heap *hea
 /* mimalloc aligns smaller blocks less. */
 static inline size_t padded(size_t bytes)
 {
-    return MAX(bytes, _Alignof(max_align_t));
+    return MAX(bytes, alignof(max_align_t));
 }
 
 void *libc_thread_heap_allocate(size_t alignment, size_t bytes)

@@ -12,7 +12,7 @@
 #define LOG_INFO    6
 #define LOG_DEBUG   7
 
-#define LOG_PRI(priority)  ((priority)&7)
+#define LOG_PRI(priority)  ((priority) & 7)
 #define LOG_MASK(priority) (1 << (priority))
 #define LOG_UPTO(priority) ((2 << (priority)) - 1)
 

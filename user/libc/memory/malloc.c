@@ -3,6 +3,7 @@
  * A program replaces them by defining malloc, free, realloc and, if it needs them, calloc and the aligned ones.
  * newlib's own calls (_malloc_r and so on) then reach the replacement too. */
 #include <malloc.h>
+#include <stdckdint.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
@@ -118,7 +119,7 @@ static void *allocate_zeros(size_t bytes)
 REPLACEABLE void *calloc(size_t count, size_t size)
 {
     size_t bytes;
-    if (__builtin_mul_overflow(count, size, &bytes))
+    if (ckd_mul(&bytes, count, size))
         return fail(ENOMEM);
     if (bytes >= LOOK_BYTES && !is_replaced())
         return allocate_zeros(bytes);
@@ -131,7 +132,7 @@ REPLACEABLE void *memalign(size_t alignment, size_t bytes)
 {
     if (alignment & (alignment - 1))
         return fail(EINVAL);
-    if (alignment <= _Alignof(max_align_t))
+    if (alignment <= alignof(max_align_t))
         return malloc(bytes);
     if (is_replaced() || MAX(alignment, bytes) > PTRDIFF_MAX / 2)
         return fail(ENOMEM);

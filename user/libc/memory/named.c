@@ -19,7 +19,7 @@ static struct open_semaphore {
     ino_t inode;
     uint32_t opens;
     struct open_semaphore *next;
-} * semaphores;
+} *semaphores;
 static struct os_mutex lock;
 
 int named_path(const char *prefix, const char *name, char path[NAMED_PATH_BYTES])

@@ -12,7 +12,7 @@
 static struct list {
     uint32_t count;
     struct core_range ranges[CORE_EXCLUSIONS_MAX];
-} * lists;
+} *lists;
 
 /* The first range that ends at the address or above. */
 static uint32_t index_from(const struct core_range *all, uint32_t count, uint64_t address)

@@ -16,10 +16,10 @@
 #define FAMILY            SYSV_QUEUES
 #define MESSAGE_BYTES_MAX 8192u
 #define QUEUE_BYTES_MAX   16384u
-#define AREA_BYTES        32000u /* the rest is for the headers, so a queue of tiny messages is full sooner than on Linux */
-#define SECOND_AREA       0x80000000u
-#define RECEIVERS_MAX     1024u
-#define NO_CLAIM          UINT16_MAX
+#define AREA_BYTES    32000u /* the rest is for the headers, so a queue of tiny messages is full sooner than on Linux */
+#define SECOND_AREA   0x80000000u
+#define RECEIVERS_MAX 1024u
+#define NO_CLAIM      UINT16_MAX
 
 struct __attribute__((packed)) header {
     long type;

@@ -20,7 +20,7 @@ static struct attachment {
     struct attachment *next;
     uint64_t at;
     int id;
-} * attachments;
+} *attachments;
 
 void attachments_replace(uint64_t at, uint64_t bytes, uint64_t from)
 {

@@ -4,6 +4,7 @@
 #include <netinet/in.h>
 #include <os/memory.h>
 #include <os/syscall.h>
+#include <stdckdint.h>
 #include <string.h>
 #include <sys/param.h>
 #include <unistd.h>
@@ -55,7 +56,7 @@ static int begin(struct transfer *t, int flags, int known_flags)
     if (t->message->msg_iovlen < 0 || t->message->msg_iovlen > PIECES_MAX)
         return EMSGSIZE;
     for (int i = 0; i < t->message->msg_iovlen; i++)
-        if (__builtin_add_overflow(t->total, t->message->msg_iov[i].iov_len, &t->total) || (ssize_t)t->total < 0)
+        if (ckd_add(&t->total, t->total, t->message->msg_iov[i].iov_len) || (ssize_t)t->total < 0)
             return EINVAL;
     t->flags = flags & MSG_DONTWAIT ? SOCKET_NO_WAIT : socket_wait_flags(t->file);
     if (flags & MSG_PEEK)

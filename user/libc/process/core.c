@@ -9,10 +9,10 @@
 #include "memory/page_marks.h"
 #include "process.h"
 
-_Static_assert(CRASH_SIGNALS == (SIGNAL_BIT(SIGQUIT) | SIGNAL_BIT(SIGILL) | SIGNAL_BIT(SIGTRAP) | SIGNAL_BIT(SIGABRT) |
-                                 SIGNAL_BIT(SIGFPE) | SIGNAL_BIT(SIGBUS) | SIGNAL_BIT(SIGSEGV) | SIGNAL_BIT(SIGSYS) |
-                                 SIGNAL_BIT(SIGXCPU) | SIGNAL_BIT(SIGXFSZ)),
-               "the signals that leave a core file");
+static_assert(CRASH_SIGNALS == (SIGNAL_BIT(SIGQUIT) | SIGNAL_BIT(SIGILL) | SIGNAL_BIT(SIGTRAP) | SIGNAL_BIT(SIGABRT) |
+                                SIGNAL_BIT(SIGFPE) | SIGNAL_BIT(SIGBUS) | SIGNAL_BIT(SIGSEGV) | SIGNAL_BIT(SIGSYS) |
+                                SIGNAL_BIT(SIGXCPU) | SIGNAL_BIT(SIGXFSZ)),
+              "the signals that leave a core file");
 
 static struct core_settings settings; /* the exclusions are under libc_lock */
 

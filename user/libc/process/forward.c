@@ -16,7 +16,7 @@ static const int forwarded[] = {SIGHUP,   SIGINT,  SIGQUIT, SIGTERM, SIGUSR1, SI
 static struct remote {
     handle_t control;
     struct remote *next;
-} * remotes;
+} *remotes;
 static handle_t stops;
 
 static void act_by_default(int number)

@@ -11,10 +11,7 @@
 #include "ids.h"
 #include "process.h"
 
-#define UNLIMITED                                                                                                      \
-    {                                                                                                                  \
-        RLIM_INFINITY, RLIM_INFINITY                                                                                   \
-    }
+#define UNLIMITED {RLIM_INFINITY, RLIM_INFINITY}
 
 /* The C library of releases up to 0.3 has a table of this size, and believes the limit that it inherits. So it gets no
  * higher one, and the true limit travels in struct inherited_more. */
@@ -39,7 +36,7 @@ static struct rlimit limits[RLIM_NLIMITS] = {
     [RLIMIT_SIGPENDING] = {SIGNAL_QUEUE_MAX, SIGNAL_QUEUE_MAX},
     [RLIMIT_RTTIME] = UNLIMITED,
 };
-_Static_assert(sizeof limits == INHERITED_LIMITS * sizeof *limits + sizeof more.limits, "all limits are inherited");
+static_assert(sizeof limits == INHERITED_LIMITS * sizeof *limits + sizeof more.limits, "all limits are inherited");
 
 void limits_start(void)
 {

@@ -11,7 +11,7 @@
 #include "files/files.h"
 
 #define HOME_BYTES (ACCOUNT_HOME_BYTES + ACCOUNT_NAME_MAX + 1)
-#define NO_USER    ((uid_t)-1)
+#define NO_USER    ((uid_t) - 1)
 
 static char *no_members[] = {NULL};
 static struct passwd root_user = {.pw_name = "root",

@@ -11,9 +11,9 @@
 
 #include "process.h"
 
-_Static_assert(WNOHANG == WAIT_POLL && WSTOPPED == WAIT_STOPPED && WEXITED == WAIT_ENDED &&
-                   WCONTINUED == WAIT_CONTINUED && WNOWAIT == WAIT_KEEP,
-               "the server's options");
+static_assert(WNOHANG == WAIT_POLL && WSTOPPED == WAIT_STOPPED && WEXITED == WAIT_ENDED &&
+                  WCONTINUED == WAIT_CONTINUED && WNOWAIT == WAIT_KEEP,
+              "the server's options");
 
 static int status_of(uint32_t cause, uint32_t code)
 {

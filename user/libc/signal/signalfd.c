@@ -13,7 +13,7 @@
 
 #include "files/readiness/readiness.h"
 
-_Static_assert(sizeof(struct signalfd_siginfo) == 128, "as on Linux");
+static_assert(sizeof(struct signalfd_siginfo) == 128, "as on Linux");
 
 struct signal_file {
     uint64_t set;

@@ -10,11 +10,16 @@
 #define STREAM_BUFFER_BYTES_MAX (64u << 20)
 
 #define DESCRIPTOR_STREAM(descriptor, stream_flags, buffer, buffer_bytes)                                              \
-    {                                                                                                                  \
-        .fd = (descriptor), .flags = (stream_flags), .buf = (buffer) + UNGET, .buf_size = (buffer_bytes),              \
-        .capacity = STREAM_BUFFER_BYTES, .lbf = EOF, .read = __stdio_read, .write = __stdio_write,                     \
-        .seek = __stdio_seek, .close = __stdio_close                                                                   \
-    }
+    {.fd = (descriptor),                                                                                               \
+     .flags = (stream_flags),                                                                                          \
+     .buf = (buffer) + UNGET,                                                                                          \
+     .buf_size = (buffer_bytes),                                                                                       \
+     .capacity = STREAM_BUFFER_BYTES,                                                                                  \
+     .lbf = EOF,                                                                                                       \
+     .read = __stdio_read,                                                                                             \
+     .write = __stdio_write,                                                                                           \
+     .seek = __stdio_seek,                                                                                             \
+     .close = __stdio_close}
 
 /* Drops what is buffered. Returns `taken`. */
 static inline size_t stream_write_failed(FILE *f, size_t taken)

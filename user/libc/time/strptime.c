@@ -4,6 +4,7 @@
 #include <ctype.h>
 #include <langinfo.h>
 #include <stdbool.h>
+#include <stdckdint.h>
 #include <string.h>
 #include <strings.h>
 #include <time.h>
@@ -84,7 +85,7 @@ static bool seconds_since_1970(struct reading *r)
     if (!isdigit((unsigned char)*r->at))
         return false;
     while (isdigit((unsigned char)*r->at))
-        if (__builtin_mul_overflow(seconds, 10, &seconds) || __builtin_add_overflow(seconds, *r->at++ - '0', &seconds))
+        if (ckd_mul(&seconds, seconds, 10) || ckd_add(&seconds, seconds, *r->at++ - '0'))
             return false;
     return localtime_r(&seconds, r->time);
 }

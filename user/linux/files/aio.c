@@ -32,7 +32,7 @@ struct aio_request {
     uint32_t flags;
     int eventfd;
 };
-_Static_assert(sizeof(struct aio_request) == 64, "struct iocb");
+static_assert(sizeof(struct aio_request) == 64, "struct iocb");
 
 struct aio_event {
     uint64_t data, request;
@@ -51,7 +51,7 @@ static struct context {
     uint32_t slots, tail, in_flight, references;
     uint32_t changes; /* a futex */
     bool is_destroyed;
-} * contexts;
+} *contexts;
 static unsigned reserved_events;
 
 /* ---- contexts ---- */

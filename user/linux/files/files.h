@@ -22,7 +22,7 @@ enum {
 };
 
 #define PROC_PATH_BYTES 96
-_Static_assert(sizeof((struct inherited_more){0}.proc_directory) == PROC_PATH_BYTES, "it holds a canonical path");
+static_assert(sizeof((struct inherited_more){0}.proc_directory) == PROC_PATH_BYTES, "it holds a canonical path");
 
 /* ---- paths.c ---- */
 

@@ -20,7 +20,7 @@ struct linux_stat {
     struct timespec accessed, modified, changed;
     uint64_t reserved[3];
 };
-_Static_assert(sizeof(struct linux_stat) == 144, "struct stat");
+static_assert(sizeof(struct linux_stat) == 144, "struct stat");
 
 struct linux_statx {
     uint32_t mask, block_bytes;
@@ -32,7 +32,7 @@ struct linux_statx {
     uint32_t represented_major, represented_minor, device_major, device_minor;
     uint64_t reserved[14];
 };
-_Static_assert(sizeof(struct linux_statx) == 256, "struct statx");
+static_assert(sizeof(struct linux_statx) == 256, "struct statx");
 
 struct linux_statfs {
     uint64_t type, block_bytes, blocks, free_blocks, available_blocks, files, free_files, id, name_bytes,

@@ -61,7 +61,7 @@ struct answer {
     const struct request *request;
     struct header *last;
     size_t bytes;
-    _Alignas(4) uint8_t data[ANSWER_BYTES];
+    alignas(4) uint8_t data[ANSWER_BYTES];
 };
 
 long netlink_open(int type, int protocol)

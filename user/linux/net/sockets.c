@@ -232,7 +232,7 @@ struct linux_control {
     uint64_t bytes;
     int level, type;
 };
-_Static_assert(sizeof(struct linux_control) == CMSG_LEN(0), "struct cmsghdr");
+static_assert(sizeof(struct linux_control) == CMSG_LEN(0), "struct cmsghdr");
 
 static const struct flag_pair message_flags[] = {{1, MSG_OOB},
                                                  {2, MSG_PEEK},
@@ -301,7 +301,7 @@ static long receive_error(int fd, int error, int flags)
 
 static long send_message(int fd, const struct linux_message *message, int flags)
 {
-    _Alignas(8) uint8_t control[CONTROL_BYTES];
+    alignas(8) uint8_t control[CONTROL_BYTES];
     struct sockaddr_storage to;
     struct msghdr native = message_from_linux(message, false);
     if (is_netlink(fd))

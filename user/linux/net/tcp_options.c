@@ -19,7 +19,7 @@ struct linux_tcp_info {
     uint32_t pmtu, rcv_ssthresh, rtt, rttvar, snd_ssthresh, snd_cwnd, advmss, reordering, rcv_rtt, rcv_space;
     uint32_t total_retrans, statistics[31], snd_wnd;
 };
-_Static_assert(sizeof(struct linux_tcp_info) == 232, "as in Linux 6.1");
+static_assert(sizeof(struct linux_tcp_info) == 232, "as in Linux 6.1");
 
 bool is_extra_tcp_option(int level, int name)
 {

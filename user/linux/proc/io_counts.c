@@ -22,7 +22,7 @@ struct carried_counts {
 /* No release since 0.4 puts a path into that field, and every release ignores what follows an empty one. */
 static char *carried_at(void)
 {
-    _Static_assert(sizeof(struct carried_counts) + 2 <= sizeof shoal_inherited_more()->proc_directory, "they fit");
+    static_assert(sizeof(struct carried_counts) + 2 <= sizeof shoal_inherited_more()->proc_directory, "they fit");
     return shoal_inherited_more()->proc_directory + 1;
 }
 

@@ -226,7 +226,7 @@ bool proc_list(const char *path, long *position, struct dirent *entry)
     const char *previous = "";
     struct vfs_place place;
     if (*position < 2)
-        return name_entry(entry, "..", (size_t)++ * position, 0, DT_DIR);
+        return name_entry(entry, "..", (size_t)++*position, 0, DT_DIR);
     const err_t err = vfs_find(&v, &(struct vfs_path){.text = path}, &place);
     ASSERT(!err);
     const uint64_t directory = place.node.id;

@@ -184,8 +184,8 @@ static void write_aio_events(FILE *to, int unused)
 #define CONTROLLERS                                                                                                    \
     "#subsys_name\thierarchy\tnum_"                                                                                    \
     "cgroups\tenabled\ncpuset\t0\t1\t1\ncpu\t0\t1\t1\ncpuacct\t0\t1\t1\nmemory\t0\t1\t1\n"
-_Static_assert((NODES_MAX + 1) * PID_SERIALS == 650000000, "pid_max");
-_Static_assert(CPU_MASK_BITS == 256, "kernel_max");
+static_assert((NODES_MAX + 1) * PID_SERIALS == 650000000, "pid_max");
+static_assert(CPU_MASK_BITS == 256, "kernel_max");
 #define LIST(group)  .of_part = write_group_list, .part = (group)
 #define MAP(group)   .of_part = write_group_map, .part = (group)
 #define ID(group)    .of_part = write_group_id, .part = (group)

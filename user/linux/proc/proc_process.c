@@ -20,7 +20,7 @@
 #include "io_counts.h"
 #include "topology.h"
 
-_Static_assert(sizeof(struct shown_ids) == sizeof(struct inherited_ids), "PART_IDS");
+static_assert(sizeof(struct shown_ids) == sizeof(struct inherited_ids), "PART_IDS");
 
 /* A task sees its copy of the program under the original's path. For others, only the copy's own path leads to it. */
 static struct process_span program_span(void)

@@ -91,13 +91,8 @@ struct version {
 };
 
 #define VERSION(index, field, hash, next)                                                                              \
-    {                                                                                                                  \
-        1, (index) == 1, index, 1, hash, offsetof(struct version, name), next, offsetof(struct names, field), 0        \
-    }
-#define SYMBOL(name)                                                                                                   \
-    {                                                                                                                  \
-        offsetof(struct names, name), GLOBAL_FUNCTION, 0, SECTION_TEXT, (uint64_t)vdso_##name, 0                       \
-    }
+    {1, (index) == 1, index, 1, hash, offsetof(struct version, name), next, offsetof(struct names, field), 0}
+#define SYMBOL(name) {offsetof(struct names, name), GLOBAL_FUNCTION, 0, SECTION_TEXT, (uint64_t)vdso_##name, 0}
 
 static const struct image {
     struct elf_header header;

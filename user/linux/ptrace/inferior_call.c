@@ -7,12 +7,12 @@
 #include "../signals/frames.h"
 
 static __thread struct pending_call {
-    _Alignas(64) struct vectors vectors;
+    alignas(64) struct vectors vectors;
     uint32_t spare; /* see vectors_save */
     struct thread_registers before;
     long call;
     uint64_t return_ip, return_sp;
-} * pending;
+} *pending;
 
 void inferior_call_forget(void)
 {
@@ -28,7 +28,7 @@ void inferior_call_note(const struct thread_registers *before, long call)
         inferior_call_forget();
     if (pending || given->rsp >= before->rsp || given->rip == before->rip || !can_read(top, sizeof *top))
         return;
-    pending = aligned_alloc(_Alignof(struct pending_call), sizeof *pending);
+    pending = aligned_alloc(alignof(struct pending_call), sizeof *pending);
     if (!pending)
         return;
     *pending =

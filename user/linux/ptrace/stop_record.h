@@ -31,7 +31,7 @@ enum call_phase { PHASE_NONE, PHASE_ENTRY, PHASE_EXIT };
 
 /* On the runtime's stack while a thread is stopped. */
 struct stop_record {
-    _Alignas(64) struct vectors vectors;
+    alignas(64) struct vectors vectors;
     uint32_t vectors_end; /* vectors_save() may write it */
     uint32_t phase;
     struct user_registers registers;
@@ -42,6 +42,6 @@ struct stop_record {
 
 /* The fields of the debug register DR7 for one of its four addresses. */
 enum watch_kind { WATCH_EXECUTE, WATCH_WRITE, WATCH_PORT, WATCH_ACCESS };
-#define WATCH_IS_ENABLED(control, slot)  ((control) >> 2 * (slot)&3)
+#define WATCH_IS_ENABLED(control, slot)  ((control) >> 2 * (slot) & 3)
 #define WATCH_KIND(control, slot)        ((control) >> (16 + 4 * (slot)) & 3)
 #define WATCH_LENGTH_CODE(control, slot) ((control) >> (18 + 4 * (slot)) & 3)

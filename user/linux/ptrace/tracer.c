@@ -8,9 +8,9 @@
 #include "stop_record.h"
 #include "tracee.h"
 
-_Static_assert(sizeof(struct stop_record) <= TRACING_RECORD_RECORD_MAX, "it fits a message");
-_Static_assert(sizeof(struct stop_record) == 3072, "a tracer of release 0.6 rejects a longer one");
-_Static_assert(TASK_NAME_BYTES == HOST_NAME_BYTES, "the process server reads task.name");
+static_assert(sizeof(struct stop_record) <= TRACING_RECORD_RECORD_MAX, "it fits a message");
+static_assert(sizeof(struct stop_record) == 3072, "a tracer of release 0.6 rejects a longer one");
+static_assert(TASK_NAME_BYTES == HOST_NAME_BYTES, "the process server reads task.name");
 
 enum {
     TRACEME = 0,

@@ -59,7 +59,7 @@ void vectors_save(struct vectors *to)
 /* The guest may have changed the area, and the processor faults on reserved bits. */
 bool vectors_load(const struct vectors *from)
 {
-    _Alignas(64) struct vectors copy;
+    alignas(64) struct vectors copy;
     if (!probe_copy(&copy, from, LEGACY_BYTES))
         return false;
     const uint32_t bytes = copy.magic == XSAVE_MAGIC ? vector_bytes() : LEGACY_BYTES;
@@ -169,7 +169,7 @@ static bool enter_handler(int number, const struct linux_action *action, const s
     const uint64_t vectors = (top - vector_bytes() - sizeof(uint32_t)) & ~63ull;
     const uint64_t at = ((vectors - sizeof(struct frame)) & ~15ull) - sizeof(uint64_t); /* as after a call */
     static const uint32_t mxcsr = MXCSR_DEFAULT;
-    _Alignas(64) uint8_t saved[sizeof(struct vectors) + sizeof(uint32_t)];
+    alignas(64) uint8_t saved[sizeof(struct vectors) + sizeof(uint32_t)];
     struct frame *frame = (struct frame *)at, draft;
     draft.return_address = action->restorer;
     draft.info = *info;

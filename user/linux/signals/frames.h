@@ -34,7 +34,7 @@ struct vectors {
     uint64_t present, reserved[7];
     uint8_t extended[VECTOR_BYTES_MAX - LEGACY_BYTES - 64];
 };
-_Static_assert(offsetof(struct vectors, present) == LEGACY_BYTES, "the XSAVE header");
+static_assert(offsetof(struct vectors, present) == LEGACY_BYTES, "the XSAVE header");
 
 void vectors_save(struct vectors *to); /* aligned to 64 bytes, and followed by 4 spare ones */
 bool vectors_load(const struct vectors *from);

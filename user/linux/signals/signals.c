@@ -22,8 +22,8 @@ enum { LINUX_SIG_BLOCK = 0, LINUX_SIG_UNBLOCK = 1, LINUX_SIG_SETMASK = 2 };
 enum { LINUX_SI_USER = 0, LINUX_SI_KERNEL = 0x80, LINUX_SI_QUEUE = -1, LINUX_SI_TIMER = -2, LINUX_SI_TKILL = -6 };
 enum { LINUX_CLD_EXITED = 1, LINUX_CLD_TRAPPED = 4 };
 
-_Static_assert(SIGNAL_OWN_TIMER == -LINUX_SI_TIMER && SIGNAL_OWN_QUEUE == -LINUX_SI_QUEUE,
-               "the reason of an own signal is its negated si_code");
+static_assert(SIGNAL_OWN_TIMER == -LINUX_SI_TIMER && SIGNAL_OWN_QUEUE == -LINUX_SI_QUEUE,
+              "the reason of an own signal is its negated si_code");
 
 static struct linux_action actions[SIGNAL_COUNT]; /* by this system's numbers; under the runtime's lock */
 

@@ -27,7 +27,7 @@ struct entry {
     uint64_t first, last, attributes;
     uint16_t name[36];
 };
-_Static_assert(sizeof(struct header) == HEADER_BYTES && sizeof(struct entry) == 128, "GPT layout");
+static_assert(sizeof(struct header) == HEADER_BYTES && sizeof(struct entry) == 128, "GPT layout");
 
 /* 53484f41-4c4c-4f47-9c3e-6b1d5a7f2e01 and 53484f41-4c44-4154-9c3e-6b1d5a7f2e02 */
 static const uint8_t clear_types[DISK_ROLES][GUID_BYTES] = {

@@ -7,7 +7,7 @@
 
 enum { VERSION = 1, COPIES = 2 };
 
-static const char magic[8] = "SHOALKEY";
+[[gnu::nonstring]] static const char magic[8] = "SHOALKEY";
 
 static void hash_header(const struct key_header *h, uint8_t hash_out[32])
 {

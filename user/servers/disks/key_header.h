@@ -36,7 +36,7 @@ struct key_header {
     uint8_t reserved[2952];
     uint8_t sha256[32]; /* of all before it */
 };
-_Static_assert(sizeof(struct key_header) == KEY_HEADER_BYTES, "key_header");
+static_assert(sizeof(struct key_header) == KEY_HEADER_BYTES, "key_header");
 
 /* A header in memory, with what its next change has to know. */
 struct key_copies {

@@ -3,10 +3,7 @@
 
 #include <string.h>
 
-#define MAGIC(offset, text)                                                                                            \
-    {                                                                                                                  \
-        offset, sizeof(text) - 1, text                                                                                 \
-    }
+#define MAGIC(offset, text) {offset, sizeof(text) - 1, text}
 
 static const struct {
     uint32_t offset, bytes;

@@ -26,7 +26,7 @@
 
 enum { SECOND_SUPERBLOCK = 65536, SAMPLES = 512 };
 
-static const char log_magic[8] = "SHOALLOG";
+[[gnu::nonstring]] static const char log_magic[8] = "SHOALLOG";
 /* Sector 0 starts with this until both tables are written. */
 static const char partitioning_mark[] = "Shoal is partitioning this disk";
 

@@ -20,7 +20,7 @@ struct slice {
 
 /* Loops over a slice or an array as items of one type. */
 #define EACH(type, item, items)                                                                                        \
-    for (__typeof__(type) *item = (items).at;                                                                          \
+    for (typeof(type) *item = (items).at;                                                                              \
          item && (size_t)((const char *)item - (const char *)(items).at) + sizeof *item <= (items).bytes; item++)
 
 /* Immutable once shared. */

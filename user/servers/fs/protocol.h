@@ -189,4 +189,4 @@ struct report {
     uint32_t swept_epoch; /* all that it holds is on a quorum of this epoch */
     struct fs_store_row row;
 };
-_Static_assert(sizeof(struct report) == 152, "a report has no padding");
+static_assert(sizeof(struct report) == 152, "a report has no padding");

@@ -5,6 +5,7 @@
 #include "layers/layer_events.h"
 
 #include <base/try.h>
+#include <stdckdint.h>
 #include <string.h>
 
 static struct object *file_of(const struct request *r)
@@ -139,7 +140,7 @@ static err_t serve_seek(struct request *r, const struct file_seek_in *in, struct
     int64_t position;
     if (in->whence >= sizeof bases / sizeof *bases)
         return E_INVALID;
-    if (__builtin_add_overflow((int64_t)bases[in->whence], in->offset, &position) || position < 0)
+    if (ckd_add(&position, (int64_t)bases[in->whence], in->offset) || position < 0)
         return E_RANGE;
     file->position = out->position = (uint64_t)position;
     return E_OK;

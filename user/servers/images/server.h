@@ -34,7 +34,7 @@ struct object {
 /* A thread that serves. Handlers run with the mutex of their object's layer. */
 struct worker {
     struct object *object;
-    _Alignas(8) char scratch[IPC_LENT_MAX]; /* for the answer */
+    alignas(8) char scratch[IPC_LENT_MAX]; /* for the answer */
 };
 
 static inline struct worker *worker_of(const struct request *r)

@@ -8,7 +8,7 @@ struct watch {
     const char *prefix;
     uint64_t revision; /* 0: start at the present */
     uint32_t part, bytes;
-    _Alignas(8) uint8_t changes[CLUSTER_WATCH_NEXT_CHANGES_MAX];
+    alignas(8) uint8_t changes[CLUSTER_WATCH_NEXT_CHANGES_MAX];
 };
 
 static struct os_mutex changed_lock;

@@ -11,10 +11,8 @@
 #define VERSION "1"
 
 #define FIELDS_OF(relay)                                                                                               \
-    {                                                                                                                  \
-        &(relay)->host, &(relay)->port, &(relay)->security, &(relay)->domain, &(relay)->from, &(relay)->user,          \
-            &(relay)->password, &(relay)->authorities                                                                  \
-    }
+    {&(relay)->host, &(relay)->port, &(relay)->security, &(relay)->domain,                                             \
+     &(relay)->from, &(relay)->user, &(relay)->password, &(relay)->authorities}
 
 /* False: the value has another version, or too few fields. */
 static bool split(const char *value, size_t bytes, const char **const *fields, size_t count)

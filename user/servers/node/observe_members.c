@@ -19,7 +19,7 @@ struct observed {
         uint8_t state, voter, log_failing, name_refused;
     } members[NODES_MAX];
 };
-_Static_assert(sizeof(struct observed) == 24 + 20 * NODES_MAX, "a stored format");
+static_assert(sizeof(struct observed) == 24 + 20 * NODES_MAX, "a stored format");
 
 /* These can happen to all nodes at once. In a cluster of more than 64, one review records each for SINGLY_MAX nodes,
  * and once for all the others, lest they displace all other events. */

@@ -4,7 +4,7 @@
 #include <node/advice.h>
 #include <os/memory.h>
 
-_Static_assert(sizeof(struct members_advice) <= CLUSTER_ADVISE_ADVICE_MAX, "advice fits into its message");
+static_assert(sizeof(struct members_advice) <= CLUSTER_ADVISE_ADVICE_MAX, "advice fits into its message");
 
 void voters_thread(void)
 {

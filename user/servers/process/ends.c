@@ -20,7 +20,7 @@ struct kept_end {
 static struct {
     uint32_t end; /* no record from here on was ever used */
     struct kept_end at[CHILDREN_MAX];
-} * ends;
+} *ends;
 
 void end_save(const struct child *c)
 {

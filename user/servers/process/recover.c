@@ -20,7 +20,7 @@ union note {
         uint8_t root : 1, fenced : 1, has_home : 1, attached : 1;
     };
 };
-_Static_assert(sizeof(union note) == PROCESS_NOTE_WORDS * sizeof(uint64_t), "the kernel keeps all of it");
+static_assert(sizeof(union note) == PROCESS_NOTE_WORDS * sizeof(uint64_t), "the kernel keeps all of it");
 
 void child_save(const struct child *c)
 {

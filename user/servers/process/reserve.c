@@ -15,7 +15,7 @@ enum { BEYOND_SHARE_MAX = 16 };
 struct holding {
     uint16_t all, beyond_share;
 };
-_Static_assert(CHILDREN_MAX <= UINT16_MAX, "a holding can count them");
+static_assert(CHILDREN_MAX <= UINT16_MAX, "a holding can count them");
 
 err_t serve_reserve(struct request *r, const struct process_reserve_in *in, struct process_reserve_out *out)
 {

@@ -9,7 +9,7 @@
  * no factor in common with USABLE. */
 #define RESTART_STRIDE 100003u
 
-_Static_assert(3 * CHILDREN_MAX < USABLE, "a serial is always free");
+static_assert(3 * CHILDREN_MAX < USABLE, "a serial is always free");
 
 static uint32_t last;
 static bool may_repeat;

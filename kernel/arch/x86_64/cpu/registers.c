@@ -9,9 +9,9 @@
 #define GENERAL_BYTES offsetof(struct thread_registers, rip)
 #define USER_FLAGS    0x40cd5ull /* the arithmetic flags, direction and alignment check */
 
-_Static_assert(GENERAL_BYTES == offsetof(struct trap_frame, vector) &&
-                   offsetof(struct thread_registers, rax) == offsetof(struct trap_frame, rax),
-               "both begin with the same registers");
+static_assert(GENERAL_BYTES == offsetof(struct trap_frame, vector) &&
+                  offsetof(struct thread_registers, rax) == offsetof(struct trap_frame, rax),
+              "both begin with the same registers");
 
 void thread_registers_get(const struct thread *t, struct thread_registers *out)
 {

@@ -8,7 +8,7 @@
 #include "../devices/acpi.h"
 #include "machine.h"
 
-_Static_assert(CPUS_MAX == CPU_MASK_BITS, "a mask has a bit for each CPU");
+static_assert(CPUS_MAX == CPU_MASK_BITS, "a mask has a bit for each CPU");
 
 struct topology topology;
 

@@ -30,8 +30,8 @@ static bool is_kept_extended(uint32_t address, uint32_t offset)
 {
     /* The lengths of access control, address translation, SR-IOV, multicast, page requests, resizable BARs, PASIDs
      * and the resizable BARs of virtual functions. */
-    static const uint8_t bytes[] = {
-        [0x0d] = 8, [0x0f] = 8, [0x10] = 64, [0x12] = 48, [0x13] = 16, [0x15] = 52, [0x1b] = 8, [0x24] = 52};
+    static const uint8_t bytes[] = {[0x0d] = 8,  [0x0f] = 8,  [0x10] = 64, [0x12] = 48,
+                                    [0x13] = 16, [0x15] = 52, [0x1b] = 8,  [0x24] = 52};
     for (uint32_t at = EXTENDED_FIRST, n = 0; at >= EXTENDED_FIRST && n < EXTENDED_MAX; n++) {
         const uint32_t header = pci_read(address, at, 4), id = header & 0xffff;
         if (id < sizeof bytes && is_within(offset, at, bytes[id]))

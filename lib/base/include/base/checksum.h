@@ -16,7 +16,7 @@ static inline uint16_t checksum_fold(uint64_t total)
     __asm__("addq (%1), %0; .set .Lword, 8; .rept %c2 / 8 - 1; adcq .Lword(%1), %0; .set .Lword, .Lword + 8; .endr;"   \
             "adcq $0, %0; addq %2, %1"                                                                                 \
             : "+&r"(total), "+r"(at)                                                                                   \
-            : "i"(bytes), "m"(*(const uint8_t(*)[bytes])(at))                                                          \
+            : "i"(bytes), "m"(*(const uint8_t (*)[bytes])(at))                                                         \
             : "cc")
 
 static inline __attribute__((always_inline)) uint16_t checksum_of(const void *data, size_t bytes)

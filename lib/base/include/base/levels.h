@@ -82,10 +82,10 @@
 #define LEVEL_STEP_AGENTS     9u /* every node has the agent that starts the ranks of a step */
 #define LEVEL_SAVED_TERMINALS 9u /* a checkpoint holds pseudo-terminals */
 #define LEVEL_SITE_PATHS      9u /* the record of an NFS mount has further options, such as a second path */
-#define LEVEL_SAVED_NFS       9u /* a checkpoint holds open files on NFS, and every node records the first change there */
-#define LEVEL_CLUSTER_LOCKS   9u /* the cluster decides between the locks of an NFS mount */
-#define LEVEL_PLACEMENTS      9u /* an inode tells where a joint commit has put each append */
-#define LEVEL_MEMBERS         9u /* the tasks of a job on several nodes are saved together */
-#define LEVEL_WIDER_TABLES    9u /* an account that is alone gets as much of the tables as it did before shares */
-#define LEVEL_ENCRYPTION      9u /* `nodes encrypt` may convert disks, and every node reserves NODE_ADMINS_OFFER */
-#define LEVEL_PROXY_MARKS     9u /* a file server can raise the mark of another node's store */
+#define LEVEL_SAVED_NFS     9u /* a checkpoint holds open files on NFS, and every node records the first change there */
+#define LEVEL_CLUSTER_LOCKS 9u /* the cluster decides between the locks of an NFS mount */
+#define LEVEL_PLACEMENTS    9u /* an inode tells where a joint commit has put each append */
+#define LEVEL_MEMBERS       9u /* the tasks of a job on several nodes are saved together */
+#define LEVEL_WIDER_TABLES  9u /* an account that is alone gets as much of the tables as it did before shares */
+#define LEVEL_ENCRYPTION    9u /* `nodes encrypt` may convert disks, and every node reserves NODE_ADMINS_OFFER */
+#define LEVEL_PROXY_MARKS   9u /* a file server can raise the mark of another node's store */

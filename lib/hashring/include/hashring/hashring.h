@@ -3,7 +3,6 @@
  * format of /data and must not change. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define HASHRING_REPLICAS   3u

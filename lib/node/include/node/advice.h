@@ -22,7 +22,7 @@ struct members_question {
     bool auto_leave;          /* of the configuration, whose members are the first logs, with their `flags` */
     struct members_view view; /* its pointers are NULL in transit */
 };
-_Static_assert(sizeof(struct members_question) <= IPC_LENT_MAX, "the server lends its buffer for a question");
+static_assert(sizeof(struct members_question) <= IPC_LENT_MAX, "the server lends its buffer for a question");
 
 /* The rest of its logs are unused, and are not passed on. */
 static inline size_t members_question_bytes(const struct members_question *q)

@@ -6,7 +6,6 @@
  * needs one round trip per change. Packed structures are stored and sent as they are, little-endian. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -57,8 +57,8 @@ struct sched_node {
     struct sched_scratch scratch;
     uint64_t scratch_reserved_mib;
 };
-_Static_assert(__builtin_offsetof(struct sched_node, labels) == __builtin_offsetof(struct job_node_row, labels),
-               "the same fields");
+static_assert(__builtin_offsetof(struct sched_node, labels) == __builtin_offsetof(struct job_node_row, labels),
+              "the same fields");
 
 /* A job as placement sees it. It is large, so sched_demand_begin() and sched_demand_copy() touch only what is in use.
  */

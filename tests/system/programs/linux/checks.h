@@ -16,10 +16,7 @@ struct test {
     const char *name;
     void (*run)(void);
 };
-#define TEST(function)                                                                                                 \
-    {                                                                                                                  \
-#function, function                                                                                            \
-    }
+#define TEST(function) {#function, function}
 extern const struct test process_tests[], proc_tests[], mapping_tests[];
 /* Prints "ready", and holds objects of a kind until the file `argument` exists. */
 int hold_objects(const char *kind, const char *argument);

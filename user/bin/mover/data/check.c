@@ -17,7 +17,7 @@
 static struct entry {
     const char *name;
     uint64_t inode, link; /* 0: there is none */
-} * entries;
+} *entries;
 static size_t entry_count;
 static struct map entry_index;  /* by directory and the checksum of the name */
 static struct map first_tokens; /* of the inodes that the task has created; by inode, if that is known */

@@ -20,7 +20,7 @@
 
 /* Appends an item of zeros to an array that has grown only by this. */
 #define APPEND(items, count)        ((items) = grow(items, sizeof *(items), count), &(items)[(count)++])
-#define EACH_OF(item, items, count) for (__typeof__(*(items)) *item = (items); item && item < (items) + (count); item++)
+#define EACH_OF(item, items, count) for (typeof(*(items)) *item = (items); item && item < (items) + (count); item++)
 void *grow(void *items, size_t item_bytes, size_t count);
 
 /* The task as which the file server knows this one. It is member 0 for all members that share a journal. */

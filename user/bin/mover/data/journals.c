@@ -27,7 +27,7 @@ static bool owns_journals(void)
 
 static void write_record(const char *path, uint32_t flags, struct change_record record, const void *body)
 {
-    _Alignas(8) uint8_t bytes[sizeof record + STORE_PATH_MAX] = {0};
+    alignas(8) uint8_t bytes[sizeof record + STORE_PATH_MAX] = {0};
     handle_t file;
     ASSERT(record.bytes <= STORE_PATH_MAX);
     record.version = CHANGES_VERSION;

@@ -21,7 +21,7 @@ static struct file {
     uint64_t base;        /* of the earliest of those */
     bool exists, is_new, is_removed;
     const char *path; /* not NULL: it is new, and still has a name that the task has given it */
-} * files;
+} *files;
 static size_t file_count;
 static struct map file_index;
 static const char **directories;

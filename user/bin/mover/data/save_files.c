@@ -17,7 +17,7 @@ static struct mapping {
     uint64_t memory, low, high;
     handle_t file;       /* that permits the most */
     uint32_t has_stores; /* as in struct data_file */
-} * mappings;
+} *mappings;
 static size_t mapping_count;
 
 static uint64_t own_directory(const char *suffix, uint64_t *known)

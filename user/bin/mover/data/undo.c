@@ -111,7 +111,7 @@ static void restore_attributes(const struct change_claim *before, handle_t handl
 
 static void restore_xattrs(const struct change_claim *before, handle_t handle)
 {
-    _Static_assert(offsetof(struct claim, before) == 0, "the cast");
+    static_assert(offsetof(struct claim, before) == 0, "the cast");
     const struct piece *stored = &((const struct claim *)before)->xattrs;
     char set[XATTR_SET_MAX] = "";
     ASSERT(stored->bytes <= sizeof set);

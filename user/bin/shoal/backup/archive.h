@@ -22,7 +22,7 @@
 #define TAR_END_BYTES   1024u
 
 struct index_header {
-    char magic[8];
+    [[gnu::nonstring]] char magic[8];
     uint64_t version, records_bytes, body_bytes;
     uint64_t records_checksum;
     uint64_t checksum; /* XXH64 of the archive up to this field */

@@ -124,7 +124,7 @@ bool caller_is_confined(void);
 /* ---- allocation.c ---- */
 
 #define ALLOCATION_VARIABLE "SHOAL_ALLOCATION"
-#define SIGNAL_HELD         SIGURG /* from an interactive allocation's first rank to its caller, once it waits for its end */
+#define SIGNAL_HELD SIGURG /* from an interactive allocation's first rank to its caller, once it waits for its end */
 
 /* The one that ALLOCATION_VARIABLE names; NULL: it is not set. Exits if the allocation has ended. */
 const struct control_allocation *allocation_current(void);

@@ -5,10 +5,7 @@
 #include <wire/wire.h>
 
 #define NUMBERS_BYTES 38u
-#define TEXTS(d)                                                                                                       \
-    {                                                                                                                  \
-        &(d)->world, &(d)->image, &(d)->files[0], &(d)->files[1], &(d)->files[2], &(d)->programs                       \
-    }
+#define TEXTS(d)      {&(d)->world, &(d)->image, &(d)->files[0], &(d)->files[1], &(d)->files[2], &(d)->programs}
 
 enum {
     IS_OF_SRUN = 1,

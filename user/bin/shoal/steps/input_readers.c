@@ -32,7 +32,7 @@ static struct {
         uint64_t position;
         struct watch_source watchers;
         int pipe; /* of a movable task: the end for writing */
-    } * readers;  /* by index; a badge is the index plus 1 */
+    } *readers;   /* by index; a badge is the index plus 1 */
     const agent_ranks *ranks;
     void (*note)(struct agent_demand demand);
     void (*stop)(uint32_t index);

@@ -10,7 +10,7 @@
 
 #define MEMBERS_MS 90000u
 
-_Static_assert(CLUSTER_MEMBERS_WORDS_MAX < CONTROL_TEXT_BYTES, "the message of cluster.members");
+static_assert(CLUSTER_MEMBERS_WORDS_MAX < CONTROL_TEXT_BYTES, "the message of cluster.members");
 
 const char *control_waiting_text(const struct cluster_status *s, char text[CONTROL_TEXT_BYTES])
 {

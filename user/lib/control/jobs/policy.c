@@ -25,7 +25,7 @@ err_t policy_list_result(err_t err)
     return err == E_NOT_FOUND || err == E_BAD_SYSCALL ? E_OK : err;
 }
 
-_Static_assert(CLUSTER_NODES_MAX <= JOB_LISTED_NODES_MAX, "a list holds every node once");
+static_assert(CLUSTER_NODES_MAX <= JOB_LISTED_NODES_MAX, "a list holds every node once");
 
 err_t policy_read_nodes(struct control *c, const char *text, struct job_node_list *list)
 {
@@ -92,7 +92,7 @@ const char *control_partition_state_text(uint32_t state)
 
 const char *control_group_text(struct control *c, uint32_t group, char text[CONTROL_TEXT_BYTES])
 {
-    _Static_assert(CONTROL_TEXT_BYTES > ACCOUNT_NAME_MAX, "a name fits");
+    static_assert(CONTROL_TEXT_BYTES > ACCOUNT_NAME_MAX, "a name fits");
     if (os_group_name(c->cluster, group, text))
         snprintf(text, CONTROL_TEXT_BYTES, "%u", group);
     return text;

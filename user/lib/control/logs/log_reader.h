@@ -57,7 +57,7 @@ struct reader {
     struct resumed {
         struct log_resumption from;
         uint32_t rank;
-    } * resumptions; /* by allocation */
+    } *resumptions; /* by allocation */
     size_t resumption_count;
     uint32_t newest_listed; /* the highest allocation in the tables when the round began */
     uint64_t rounds;

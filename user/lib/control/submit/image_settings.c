@@ -13,7 +13,7 @@
 
 /* The bits of `from_image`. */
 enum setting { STOP_SIGNAL, INTERVAL, TIMEOUT, RETRIES, WAIT, HEALTH, SETTINGS };
-_Static_assert(1u << WAIT == SCHED_WAIT_FROM_IMAGE, "the runner reads this bit");
+static_assert(1u << WAIT == SCHED_WAIT_FROM_IMAGE, "the runner reads this bit");
 
 static const char *const keys[SETTINGS] = {"stop-signal",    "health-interval", "health-timeout",
                                            "health-retries", "health-wait",     "health"};

@@ -10,6 +10,7 @@
 #include <base/assert.h>
 #include <base/try.h>
 #include <idl/file.h>
+#include <stdckdint.h>
 #include <unistd.h>
 
 #include "direct_read.h"
@@ -87,7 +88,7 @@ bool libc_position_seek(struct open_file *file, int64_t offset, int whence, uint
     signals_hold();
     os_mutex_lock(&p->lock);
     const int64_t base = whence == SEEK_CUR ? (int64_t)p->value : 0;
-    const bool is_done = is_held(p) && !__builtin_add_overflow(base, offset, &position) && position >= 0;
+    const bool is_done = is_held(p) && !ckd_add(&position, base, offset) && position >= 0;
     if (is_done)
         *position_out = p->value = (uint64_t)position;
     os_mutex_unlock(&p->lock);

@@ -39,9 +39,9 @@ static struct timespec timespec_of(uint64_t stored)
 
 static int fill_status(struct stat *status, const struct file_attributes *a)
 {
-    static const mode_t kinds[] = {
-        [FILE_REGULAR] = S_IFREG,  [FILE_DIRECTORY] = S_IFDIR, [FILE_TERMINAL] = S_IFCHR, [FILE_PIPE] = S_IFIFO,
-        [FILE_ENDPOINT] = S_IFCHR, [FILE_SOCKET] = S_IFSOCK,   [FILE_SYMLINK] = S_IFLNK};
+    static const mode_t kinds[] = {[FILE_REGULAR] = S_IFREG, [FILE_DIRECTORY] = S_IFDIR, [FILE_TERMINAL] = S_IFCHR,
+                                   [FILE_PIPE] = S_IFIFO,    [FILE_ENDPOINT] = S_IFCHR,  [FILE_SOCKET] = S_IFSOCK,
+                                   [FILE_SYMLINK] = S_IFLNK};
     *status =
         (struct stat){.st_mode = (a->kind < sizeof kinds / sizeof *kinds ? kinds[a->kind] : 0) | (a->mode & 07777),
                       .st_dev = a->device,

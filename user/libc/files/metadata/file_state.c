@@ -13,6 +13,7 @@
 #include <shoal/format_level.h>
 #include <shoal/runtime_files.h>
 #include <signal.h>
+#include <stdckdint.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
@@ -354,8 +355,7 @@ static int range_of(int fd, const struct flock *lock, struct file_lock_in *out)
     off_t start = origin_of(fd, lock->l_whence), other_end;
     if (start < 0)
         return -1;
-    if (__builtin_add_overflow(start, lock->l_start, &start) ||
-        __builtin_add_overflow(start, lock->l_len - (lock->l_len > 0), &other_end))
+    if (ckd_add(&start, start, lock->l_start) || ckd_add(&other_end, start, lock->l_len - (lock->l_len > 0)))
         return libc_fail(EOVERFLOW);
     if (start < 0 || other_end < 0)
         return libc_fail(EINVAL);

@@ -63,7 +63,7 @@ static err_t send_to_descriptor(int fd, struct exchange *x)
 static err_t read_at_path(handle_t server, const struct start *s, struct exchange *x)
 {
     struct directory_xattr_at_out out;
-    _Static_assert(DIRECTORY_XATTR_AT_ANSWER_MAX <= sizeof x->answer, "any answer fits");
+    static_assert(DIRECTORY_XATTR_AT_ANSWER_MAX <= sizeof x->answer, "any answer fits");
     const err_t err = SEND_REQUEST(directory_xattr_at, server, s->ids, &out, .action = x->action, .follow = s->follow,
                                    .argument = (const void *)x->argument, .argument_length = x->argument_bytes,
                                    TEXT_FIELD(path, s->path), .directory = start_handle(server, s));
@@ -164,8 +164,8 @@ static ssize_t list_names(struct target t, char *list, size_t size)
 
 static int set(struct target t, const char *name, const void *value, size_t size, int flags)
 {
-    static const enum xattr_action actions[] = {
-        XATTR_ACTION_SET, [XATTR_CREATE] = XATTR_ACTION_CREATE, [XATTR_REPLACE] = XATTR_ACTION_REPLACE};
+    static const enum xattr_action actions[] = {XATTR_ACTION_SET, [XATTR_CREATE] = XATTR_ACTION_CREATE,
+                                                [XATTR_REPLACE] = XATTR_ACTION_REPLACE};
     struct exchange x;
     if (flags < 0 || flags > XATTR_REPLACE)
         return libc_fail(EINVAL);

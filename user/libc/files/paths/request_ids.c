@@ -13,7 +13,7 @@
 #define WANTS      (FILE_IDS_WANT_MODE | FILE_IDS_WANT_OWNERSHIP)
 #define CALL_FLAGS (FILE_IDS_CHOSEN - 1u)
 
-_Static_assert(R_OK == FILE_IDS_WANT_READ && W_OK == FILE_IDS_WANT_WRITE && X_OK == FILE_IDS_WANT_EXECUTE, "access");
+static_assert(R_OK == FILE_IDS_WANT_READ && W_OK == FILE_IDS_WANT_WRITE && X_OK == FILE_IDS_WANT_EXECUTE, "access");
 
 /* ---- choosing ---- */
 

@@ -9,7 +9,7 @@
 
 #include "readiness.h"
 
-_Static_assert(EFD_NONBLOCK == TFD_NONBLOCK && EFD_CLOEXEC == TFD_CLOEXEC, "counter_open takes either");
+static_assert(EFD_NONBLOCK == TFD_NONBLOCK && EFD_CLOEXEC == TFD_CLOEXEC, "counter_open takes either");
 
 int counter_open(enum counter_type type, uint32_t count, int flags)
 {

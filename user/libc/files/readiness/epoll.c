@@ -33,7 +33,7 @@
 #define SET_BITS    (NESTED_BIT - 1)
 #define CLAIM_AFTER 8u  /* events of a subscription that has not changed */
 #define SCANNED_MAX 64u /* claims that a call which does not wait tests one by one, to stay out of the kernel */
-_Static_assert(CLAIM_FIRST_BIT > SETS_MAX && !(CLAIM_BITS & ~PIPE_RING_ALL_BITS), "the bits of the Notification");
+static_assert(CLAIM_FIRST_BIT > SETS_MAX && !(CLAIM_BITS & ~PIPE_RING_ALL_BITS), "the bits of the Notification");
 
 struct set {
     handle_t handle;
@@ -300,7 +300,7 @@ static err_t check_change(const struct open_file *instance, int operation, const
 
 int epoll_ctl(int epoll, int operation, int fd, struct epoll_event *event)
 {
-    _Static_assert(EPOLL_CTL_ADD == WATCH_ADD && EPOLL_CTL_DEL == WATCH_REMOVE && EPOLL_CTL_MOD == WATCH_CHANGE, "");
+    static_assert(EPOLL_CTL_ADD == WATCH_ADD && EPOLL_CTL_DEL == WATCH_REMOVE && EPOLL_CTL_MOD == WATCH_CHANGE, "");
     if (operation != EPOLL_CTL_DEL && !event)
         return libc_fail(EFAULT);
     struct open_file *instance = file_for_io(epoll), *file = instance ? file_for_io(fd) : NULL;

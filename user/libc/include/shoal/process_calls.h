@@ -78,12 +78,12 @@ int prctl(int option, ...) __asm__("__shoal_prctl");
 typedef struct __user_cap_header_struct {
     uint32_t version;
     int pid;
-} * cap_user_header_t;
+} *cap_user_header_t;
 
 /* Version 1 has one of these, and the others have two. */
 typedef struct __user_cap_data_struct {
     uint32_t effective, permitted, inheritable;
-} * cap_user_data_t;
+} *cap_user_data_t;
 
 int capget(cap_user_header_t header, cap_user_data_t sets) __asm__("__shoal_capget");
 int capset(cap_user_header_t header, const struct __user_cap_data_struct *sets) __asm__("__shoal_capset");

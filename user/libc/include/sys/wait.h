@@ -9,7 +9,7 @@
 #define WCONTINUED      8
 #define WNOWAIT         16
 #define WIFCONTINUED(w) ((w) == 0xffff)
-#define WCOREDUMP(w)    ((w)&0x80)
+#define WCOREDUMP(w)    ((w) & 0x80)
 
 typedef enum { P_ALL, P_PID, P_PGID, P_PIDFD } idtype_t;
 struct rusage;

@@ -28,14 +28,13 @@ struct admission {
 };
 
 #define ADMISSION(name, connections, bytes, rate, burst)                                                               \
-    {                                                                                                                  \
-        .server = (name), .resource = (connections), .bytes_each = (bytes), .per_address = {rate, burst, 0},           \
-        .lock = PTHREAD_MUTEX_INITIALIZER, .arrivals = {2 * (rate), 2 * (burst), 0}, .log_lines = {                    \
-            1,                                                                                                         \
-            1,                                                                                                         \
-            0                                                                                                          \
-        }                                                                                                              \
-    }
+    {.server = (name),                                                                                                 \
+     .resource = (connections),                                                                                        \
+     .bytes_each = (bytes),                                                                                            \
+     .per_address = {rate, burst, 0},                                                                                  \
+     .lock = PTHREAD_MUTEX_INITIALIZER,                                                                                \
+     .arrivals = {2 * (rate), 2 * (burst), 0},                                                                         \
+     .log_lines = {1, 1, 0}}
 
 /* Runs `serve` in a thread of its own, and counts the connection until that returns. False: a limit is reached, and the
  * socket is still the caller's. */

@@ -25,9 +25,9 @@ struct order {
     struct self_request request;
 };
 
-_Static_assert(sizeof(struct self_request) <= SELF_SERVICE_REQUEST_REQUEST_MAX &&
-                   sizeof(struct self_answer) <= SELF_SERVICE_REQUEST_ANSWER_MAX,
-               "each fits into a message, and so into one write to a pipe");
+static_assert(sizeof(struct self_request) <= SELF_SERVICE_REQUEST_REQUEST_MAX &&
+                  sizeof(struct self_answer) <= SELF_SERVICE_REQUEST_ANSWER_MAX,
+              "each fits into a message, and so into one write to a pipe");
 
 /* ---- in the account's program ---- */
 

@@ -34,7 +34,7 @@ static struct forward {
     bool is_opening;        /* the client has not yet confirmed its channel */
     bool client_closed, input_ended, output_ended;
     struct input input;
-} * forwards;
+} *forwards;
 static uint32_t forward_count;
 
 static const char *connect_to(const struct addrinfo *found, int *socket_out)

@@ -32,7 +32,7 @@ static struct remote_port {
     char address[REMOTE_ADDRESS_BYTES];
     uint16_t port;
     int sockets[FAMILIES]; /* -1: none */
-} * ports;
+} *ports;
 static uint32_t port_count;
 
 static uint16_t port_of(const union address *a)

@@ -3,6 +3,7 @@
 #include "files/contents/tree.h"
 #include "files/history/frozen.h"
 
+#include <stdckdint.h>
 #include <vfs/vfs.h>
 
 #define PARTS          (sizeof((struct inode *)0)->parts / sizeof(struct slice))
@@ -41,10 +42,10 @@ err_t inode_decode(struct value *value, struct inode *inode)
         uint16_t bytes;
         if (i >= REQUIRED_PARTS && !left)
             break;
-        if (__builtin_sub_overflow(left, sizeof bytes, &left))
+        if (ckd_sub(&left, left, sizeof bytes))
             return E_CORRUPT;
         __builtin_memcpy(&bytes, at, sizeof bytes);
-        if (__builtin_sub_overflow(left, (size_t)bytes, &left))
+        if (ckd_sub(&left, left, (size_t)bytes))
             return E_CORRUPT;
         inode->parts[i] = (struct slice){at + sizeof bytes, bytes};
         at += sizeof bytes + bytes;

@@ -67,7 +67,7 @@ void mapping_note(const struct file *file, bool is_committing)
 
 static uint16_t page_bit(uint64_t offset)
 {
-    _Static_assert(CHUNK_BYTES / PAGE_BYTES == 16, "the masks of a block have a bit for each page");
+    static_assert(CHUNK_BYTES / PAGE_BYTES == 16, "the masks of a block have a bit for each page");
     return (uint16_t)(1u << offset % CHUNK_BYTES / PAGE_BYTES);
 }
 
@@ -122,7 +122,7 @@ static size_t end_of_dirty(const struct page_pair *pair, size_t at, size_t bytes
 static void clear_uncertain(struct block *block, uint64_t offset, size_t bytes)
 {
     for (size_t at = offset % CHUNK_BYTES, end = at + bytes; block->uncertain && at < end; at++)
-        block->uncertain[at / 8] &= (uint8_t) ~(1u << at % 8);
+        block->uncertain[at / 8] &= (uint8_t)~(1u << at % 8);
 }
 
 static void forget_dirty(struct block *block)

@@ -19,9 +19,9 @@ struct PACKED roster_header {
     uint64_t volume;
 };
 
-_Static_assert(sizeof(struct roster_header) + sizeof(struct member[2][FS_MEMBERS_MAX]) + sizeof(struct snapshots) <=
-                   CHUNK_BYTES,
-               "a roster fits in a key, a record and a message");
+static_assert(sizeof(struct roster_header) + sizeof(struct member[2][FS_MEMBERS_MAX]) + sizeof(struct snapshots) <=
+                  CHUNK_BYTES,
+              "a roster fits in a key, a record and a message");
 
 static struct slice members_slice(const struct members *members)
 {

@@ -11,7 +11,7 @@
 /* With more, some object would too often lose two replicas at once. Each busy store also writes its mark to Raft. */
 #define ROSTER_HOSTS_MAX FS_STORES_MAX
 
-_Static_assert(CLUSTER_NODES_MAX < HASHRING_HOSTS, "a node's number can be its host");
+static_assert(CLUSTER_NODES_MAX < HASHRING_HOSTS, "a node's number can be its host");
 
 /* A member's domain is its node's number, or has one of these bits as its highest. */
 #define NAMED_DOMAIN (1u << 31)

@@ -6,8 +6,8 @@
 #define DETOURS_MAX      4u
 #define FORWARD_PATIENCE (2 * RELAY_PATIENCE)
 
-_Static_assert(POLL_INTERVAL + FORWARD_PATIENCE + RELAY_PATIENCE < RPC_PATIENCE, "a merger answers in time");
-_Static_assert(sizeof(struct relayed_question) + CHUNK_BYTES <= BODY_BYTES_MAX, "a full poll fits in a message");
+static_assert(POLL_INTERVAL + FORWARD_PATIENCE + RELAY_PATIENCE < RPC_PATIENCE, "a merger answers in time");
+static_assert(sizeof(struct relayed_question) + CHUNK_BYTES <= BODY_BYTES_MAX, "a full poll fits in a message");
 
 size_t broadcast_item_bytes(enum rpc_op op)
 {

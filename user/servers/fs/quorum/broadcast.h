@@ -26,7 +26,7 @@ struct relayed_question {
     struct node_set nodes;
     uint64_t op;
 };
-_Static_assert(sizeof(struct relayed_question) == 136, "it is sent as it is");
+static_assert(sizeof(struct relayed_question) == 136, "it is sent as it is");
 
 struct broadcast {
     struct fs *fs;

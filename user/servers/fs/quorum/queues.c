@@ -10,7 +10,7 @@
 #define MOVED_TIME    (PATIENCE / 2)
 #define PASSED_OVER   0u /* in place of the call that a server gives up */
 
-_Static_assert(WAIT_LIMIT + 2 * KEEPER_TICK < RPC_PATIENCE, "a keeper answers in time");
+static_assert(WAIT_LIMIT + 2 * KEEPER_TICK < RPC_PATIENCE, "a keeper answers in time");
 
 struct PACKED queue_request {
     uint64_t front_time;

@@ -27,7 +27,7 @@
 
 #define LEVEL_POLL (10 * NS_PER_S)
 
-_Static_assert(LEASE_GRANTED > LEASE_HELD_S * NS_PER_S, "the holder's term ends before the grantor's");
+static_assert(LEASE_GRANTED > LEASE_HELD_S * NS_PER_S, "the holder's term ends before the grantor's");
 
 struct grantor {
     uint64_t serial, volume;

@@ -6,7 +6,7 @@
 
 #include <abi/transfer.h>
 
-_Static_assert(TRANSFER_ROOT == ROOT_INODE && TRANSFER_DATA_MAX == WHOLE_BYTES_MAX, "abi/transfer.h");
+static_assert(TRANSFER_ROOT == ROOT_INODE && TRANSFER_DATA_MAX == WHOLE_BYTES_MAX, "abi/transfer.h");
 
 /* The marks of an entry, unless it has none. The extended attributes follow, and then retained locks. A part that the
  * inode lacks is all zeros. */
@@ -17,7 +17,7 @@ struct PACKED marks {
     uint16_t xattrs_bytes;
 };
 
-_Static_assert(sizeof(struct marks) == TRANSFER_XATTRS_OFFSET, "abi/transfer.h");
+static_assert(sizeof(struct marks) == TRANSFER_XATTRS_OFFSET, "abi/transfer.h");
 
 /* The caller frees `rows`. */
 struct comparison {

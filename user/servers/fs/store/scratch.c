@@ -6,7 +6,7 @@
 #define RELEASED_SHARE   20u /* of a store; a checkpoint frees more than this before a slot is lent */
 #define REMOUNT_PATIENCE (5 * NS_PER_S)
 
-_Static_assert(SCRATCH_SLOT_BYTES == TRANSFER_BLOCKS * BLOCK_BYTES, "a slot is one transfer");
+static_assert(SCRATCH_SLOT_BYTES == TRANSFER_BLOCKS * BLOCK_BYTES, "a slot is one transfer");
 
 struct scratch_transfer {
     struct scratch_transfer *next;

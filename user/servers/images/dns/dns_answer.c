@@ -63,7 +63,7 @@ static bool ask_network(struct dns_exchange *x, enum dns_result *result_out)
 {
     struct dns_upstream upstream = {.round_ms = DNS_ROUND_MS, .has_other_answer = is_job};
     uint32_t servers[DNS_SERVERS_MAX], bytes = 0;
-    _Static_assert(sizeof servers == NET_INTERFACE_DNS_MAX, "every server fits");
+    static_assert(sizeof servers == NET_INTERFACE_DNS_MAX, "every server fits");
     handle_t net;
     if (shoal_network(&net) == E_OK) {
         if (net_interface(net, DEADLINE_NEVER, NULL, NULL, servers, sizeof servers, &bytes) != E_OK)

@@ -23,8 +23,8 @@ enum { OPT_UDP_BYTES = 2, OPT_VERSION = 5, OPT_FLAGS = 6, DATA_LENGTH = 8, DATA 
 enum { WANTS_DNSSEC = 0x80 }; /* in OPT_FLAGS */
 enum { OPT_BYTES = 1 + DATA, ADDRESS_BYTES = 2 + DATA + 4, QUESTION_MAX = DNS_NAME_MAX + 6, PLAIN_UDP_BYTES = 512 };
 
-_Static_assert(HEADER_BYTES + QUESTION_MAX + NODES_MAX * ADDRESS_BYTES + OPT_BYTES <= DNS_MESSAGE_BYTES,
-               "a job on every node has a whole answer");
+static_assert(HEADER_BYTES + QUESTION_MAX + NODES_MAX * ADDRESS_BYTES + OPT_BYTES <= DNS_MESSAGE_BYTES,
+              "a job on every node has a whole answer");
 
 static uint32_t read_u16(const uint8_t *at)
 {

@@ -4,7 +4,7 @@
 #include <abi/roles.h>
 #include <string.h>
 
-_Static_assert(LAYER_PATH_BYTES == VFS_TARGET_BYTES && EROFS_NAME_MAX == VFS_NAME_MAX, "sizes");
+static_assert(LAYER_PATH_BYTES == VFS_TARGET_BYTES && EROFS_NAME_MAX == VFS_NAME_MAX, "sizes");
 
 static struct vfs_node node_of(const struct layer *l, const struct entry *e)
 {

@@ -7,7 +7,7 @@ static struct waiter {
     struct waiter *next;
     handle_t reply;
     struct barrier_report report;
-} * waiters;
+} *waiters;
 
 static err_t keep_waiting(struct request *r, const struct barrier_report *report)
 {

@@ -15,7 +15,7 @@ static union {
 err_t handle_briefs(struct request *r, const struct scheduler_briefs_in *in, struct scheduler_briefs_out *out)
 {
     uint8_t encoded[JOB_SPEC_MAX];
-    _Static_assert(sizeof rows.bytes >= sizeof(struct job_brief_head) + JOB_SPEC_MAX, "any one fits");
+    static_assert(sizeof rows.bytes >= sizeof(struct job_brief_head) + JOB_SPEC_MAX, "any one fits");
     *out = (struct scheduler_briefs_out){.rows = rows.bytes};
     for (uint32_t i = sched_index(sched, in->after); i < sched->job_count; i++) {
         const struct sched_job *job = sched->jobs[i];
@@ -33,7 +33,7 @@ err_t handle_briefs(struct request *r, const struct scheduler_briefs_in *in, str
 
 err_t handle_queue(struct request *r, const struct scheduler_queue_in *in, struct scheduler_queue_out *out)
 {
-    _Static_assert(sizeof rows.page >= QUEUE_PAGE_MIN, "any one fits");
+    static_assert(sizeof rows.page >= QUEUE_PAGE_MIN, "any one fits");
     out->page = rows.page;
     out->page_length = queue_page_write(sched, in->after, rows.page, sizeof rows.page);
     return E_OK;

@@ -110,7 +110,7 @@ static err_t handle_member_nodes(struct request *r, const struct moves_member_no
                                  struct moves_member_nodes_out *out)
 {
     static struct node_set nodes;
-    _Static_assert(sizeof nodes <= MOVES_MEMBER_NODES_NODES_MAX, "the answer has all nodes");
+    static_assert(sizeof nodes <= MOVES_MEMBER_NODES_NODES_MAX, "the answer has all nodes");
     nodes = sched_member_nodes(sched);
     *out = (struct moves_member_nodes_out){(const void *)&nodes, sizeof nodes};
     return E_OK;

@@ -158,7 +158,7 @@ err_t handle_set_partition_groups(struct request *r, const struct scheduler_set_
 err_t handle_licenses(struct request *r, const struct scheduler_licenses_in *in, struct scheduler_licenses_out *out)
 {
     static struct job_license_row rows[JOB_LICENSES_MAX];
-    _Static_assert(sizeof rows <= SCHEDULER_LICENSES_ROWS_MAX, "one answer has all");
+    static_assert(sizeof rows <= SCHEDULER_LICENSES_ROWS_MAX, "one answer has all");
     ANSWER_ROWS(out, rows, sched_licenses(sched, rows));
     return E_OK;
 }

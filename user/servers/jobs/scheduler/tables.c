@@ -7,9 +7,9 @@
 
 #define KERNEL_IDS 1000000000u
 
-_Static_assert(SCHED_BATCH_RECORDS + 1 <= TXN_STEPS_MAX && SCHED_BATCH_BYTES + SCHED_RECORD_BYTES <= TXN_BYTES_MAX &&
-                   sizeof(struct txn_step) + SCHED_KEY_MAX + 7 <= SCHED_RECORD_BYTES,
-               "a batch and the fence check fit one transaction");
+static_assert(SCHED_BATCH_RECORDS + 1 <= TXN_STEPS_MAX && SCHED_BATCH_BYTES + SCHED_RECORD_BYTES <= TXN_BYTES_MAX &&
+                  sizeof(struct txn_step) + SCHED_KEY_MAX + 7 <= SCHED_RECORD_BYTES,
+              "a batch and the fence check fit one transaction");
 
 static struct node_set heard, leaving;
 static bool has_registrations; /* of all nodes, since the state was loaded */

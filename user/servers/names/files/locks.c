@@ -14,7 +14,7 @@ static uint32_t queued, capacity;
 static struct {
     struct range_lock wanted;
     handle_t reply;
-} * queue;
+} *queue;
 
 void locks_init(uint32_t count)
 {

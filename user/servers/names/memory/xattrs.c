@@ -9,7 +9,7 @@
 #include <os/syscall.h>
 #include <vfs/xattr.h>
 
-_Static_assert(XATTR_SET_MAX <= PAGE_BYTES, "a set is written whole or not at all");
+static_assert(XATTR_SET_MAX <= PAGE_BYTES, "a set is written whole or not at all");
 
 static err_t store(const struct request *r, struct memfs_node *node, const void *set, uint32_t bytes)
 {

@@ -8,7 +8,7 @@
 #include <os/syscall.h>
 #include <string.h>
 
-_Static_assert(MOUNT_TABLE_BYTES == NET_MOUNTS_TABLE_TEXT_MAX, "the table fits an answer");
+static_assert(MOUNT_TABLE_BYTES == NET_MOUNTS_TABLE_TEXT_MAX, "the table fits an answer");
 
 static struct mount_table table;
 static struct mount_record record; /* of the request at hand */

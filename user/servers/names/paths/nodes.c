@@ -3,7 +3,7 @@
 #include <base/try.h>
 #include <string.h>
 
-_Static_assert(MEMFS_ROOT == VFS_ROOT && BUNDLE_NAME_MAX <= 0xff, "ids");
+static_assert(MEMFS_ROOT == VFS_ROOT && BUNDLE_NAME_MAX <= 0xff, "ids");
 
 static uint64_t bundle_id(uint32_t part, size_t bytes)
 {

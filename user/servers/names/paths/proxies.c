@@ -21,7 +21,7 @@
 #define SOCKETS_MIN 16u
 #define COLLECT_MS  200u
 
-_Static_assert(FILE_DEVICE_NET_FIRST + NET_MOUNTS_MAX <= UINT8_MAX, "a node can hold each device");
+static_assert(FILE_DEVICE_NET_FIRST + NET_MOUNTS_MAX <= UINT8_MAX, "a node can hold each device");
 
 static struct hash_link *buckets[BUCKETS];
 static struct hash_table proxies = {buckets, BUCKETS, 0}; /* by identity, through the unused link of their names */

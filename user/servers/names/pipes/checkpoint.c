@@ -34,7 +34,7 @@ err_t pipes_save_bytes(const struct open_file *file, uint64_t offset, struct cap
 err_t pipes_save_packets(const struct open_file *file, struct capture_save_out *out)
 {
     const struct packets *packets = pipes_packets(pipe_of(file));
-    _Static_assert(sizeof packets->list <= CAPTURE_SAVE_RECORD_MAX, "one record holds them");
+    static_assert(sizeof packets->list <= CAPTURE_SAVE_RECORD_MAX, "one record holds them");
     if (!packets || !packets->count)
         return E_NOT_FOUND;
     out->record = (const void *)packets->list;

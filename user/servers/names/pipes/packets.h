@@ -13,7 +13,7 @@ struct packets {
     bool took_packet; /* in the latest read */
     struct pipe_packet list[PACKETS_MAX];
 };
-_Static_assert(sizeof(struct packets) <= PAGE_BYTES, "they fit a page");
+static_assert(sizeof(struct packets) <= PAGE_BYTES, "they fit a page");
 
 /* The most that the next read or peek may cover. */
 uint32_t packets_span(const struct packets *all);

@@ -22,7 +22,7 @@ static struct block_queue reads, writes, releases;
 static handle_t callers[CALLERS_MAX];
 static uint32_t caller_count;
 static uint64_t server;
-static _Alignas(struct scratch_place) uint8_t data[BLOCK_BYTES];
+static alignas(struct scratch_place) uint8_t data[BLOCK_BYTES];
 
 static struct {
     bool is_reset, are_absent;

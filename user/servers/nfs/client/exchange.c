@@ -75,7 +75,7 @@ char *record_receive(int socket, uint32_t *bytes_out)
 static err_t exchange_at(uint16_t port, const struct program *program, const struct call_text *text, struct exchange *e,
                          void *result_out)
 {
-    _Alignas(4) char call[CALL_BYTES_MAX];
+    alignas(4) char call[CALL_BYTES_MAX];
     const uint32_t bytes = message_encode_call(program, text, call), xid = (uint32_t)host_now();
     uint32_t sent = 0, reply_bytes = 0;
     if (!bytes)

@@ -142,7 +142,7 @@ static uint32_t encode_credential(const struct call_text *text, char to[CREDENTI
 
 uint32_t message_encode_call(const struct program *program, const struct call_text *text, char to[CALL_BYTES_MAX])
 {
-    _Alignas(4) char credential[CREDENTIAL_BYTES];
+    alignas(4) char credential[CREDENTIAL_BYTES];
     if (text->procedure->program)
         program = text->procedure->program;
     struct rpc_msg message = {.direction = CALL,

@@ -3,6 +3,7 @@
 #include <base/compare.h>
 #include <os/account_site.h>
 #include <os/owners.h>
+#include <stdckdint.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <time.h>
@@ -217,7 +218,7 @@ err_t opened_seek(struct opened *o, int64_t offset, uint32_t whence, uint64_t *p
     if (whence == FROM_END)
         TRY(inode_refresh(o->inode, o->who));
     const uint64_t bases[] = {0, o->position, o->inode->bytes};
-    if (__builtin_add_overflow((int64_t)bases[whence], offset, &position) || position < 0)
+    if (ckd_add(&position, (int64_t)bases[whence], offset) || position < 0)
         return E_RANGE;
     *position_out = o->position = (uint64_t)position;
     return E_OK;

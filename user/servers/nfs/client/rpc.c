@@ -278,7 +278,7 @@ static bool start_threads(struct link *link)
 
 struct call *rpc_start(struct link *link, const struct call_text *text, void (*done)(struct call *), void *context)
 {
-    _Alignas(4) char encoded[CALL_BYTES_MAX];
+    alignas(4) char encoded[CALL_BYTES_MAX];
     ASSERT(done || !text->data_bytes);
     const uint32_t bytes = message_encode_call(link->program, text, encoded);
     struct call *call = bytes && start_threads(link) ? malloc(sizeof *call + bytes) : NULL;

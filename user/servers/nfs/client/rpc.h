@@ -51,7 +51,7 @@ struct call {
     ZDR zdr;
     const void *data;
     uint32_t data_bytes, bytes;
-    _Alignas(4) char text[];
+    alignas(4) char text[];
 };
 
 extern uint64_t rpc_next_number;

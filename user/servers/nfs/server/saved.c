@@ -10,7 +10,7 @@
 
 #include "server.h"
 
-_Static_assert(SAVED_NET_HANDLE_BYTES == NFS3_FHSIZE, "a record holds any handle");
+static_assert(SAVED_NET_HANDLE_BYTES == NFS3_FHSIZE, "a record holds any handle");
 
 /* A later mount can have this one's number, and its server may take this one's handles for other files. */
 static uint32_t own_source(void)

@@ -25,7 +25,7 @@ struct worker {
     struct opened *file; /* of a request of file.msg, or the one that a request has just opened */
     struct walk walk;    /* of a request for a path */
     uint32_t bind;       /* OPEN_BIND_BITS and OPEN_TASK_OUTPUT, which it passes on to what it opens */
-    _Alignas(8) char scratch[IPC_LENT_MAX];
+    alignas(8) char scratch[IPC_LENT_MAX];
 };
 
 static inline struct worker *worker_of(const struct request *r)

@@ -26,7 +26,7 @@ struct breakpoint {
 static struct {
     uint32_t count;
     struct breakpoint at[BREAKPOINTS_MAX];
-} * table;
+} *table;
 
 static void remember(struct breakpoint added)
 {

@@ -111,7 +111,7 @@ SAMPLING_HANDLER(resume)
 SAMPLING_HANDLER(thread)
 {
     static struct captured_thread thread;
-    _Static_assert(sizeof thread <= SAMPLING_THREAD_THREAD_MAX, "sampling.thread");
+    static_assert(sizeof thread <= SAMPLING_THREAD_THREAD_MAX, "sampling.thread");
     struct child *c;
     err_t err = child_to_read(r, in->pid, &c);
     if (err)

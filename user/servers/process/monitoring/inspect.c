@@ -8,8 +8,8 @@
 #include <os/startup.h>
 #include <os/syscall.h>
 
-_Static_assert(sizeof(struct system_info) <= PROCESS_MACHINE_SYSTEM_MAX, "process.machine");
-_Static_assert(sizeof(struct cluster_status) <= PROCESS_MACHINE_CLUSTER_MAX, "process.machine");
+static_assert(sizeof(struct system_info) <= PROCESS_MACHINE_SYSTEM_MAX, "process.machine");
+static_assert(sizeof(struct cluster_status) <= PROCESS_MACHINE_CLUSTER_MAX, "process.machine");
 
 static uint8_t answer[PROCESS_KERNEL_LOG_TEXT_MAX];
 

@@ -203,7 +203,7 @@ static err_t describe_server(uint32_t pid, struct process_details *d)
 err_t serve_details(struct request *r, const struct process_details_in *in, struct process_details_out *out)
 {
     static struct process_details details;
-    _Static_assert(sizeof details <= PROCESS_DETAILS_DETAILS_MAX, "process.details");
+    static_assert(sizeof details <= PROCESS_DETAILS_DETAILS_MAX, "process.details");
     const struct child *c = child_of_thread(r, in->pid);
     out->details = &details;
     out->details_length = sizeof details;

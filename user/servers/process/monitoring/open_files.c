@@ -206,7 +206,7 @@ err_t serve_region(struct request *r, const struct process_region_in *in, struct
     const struct child *c;
     struct shown_files files;
     struct shown_mapping m;
-    _Static_assert(sizeof region <= PROCESS_REGION_REGION_MAX && sizeof name <= PROCESS_REGION_NAME_MAX, "sizes");
+    static_assert(sizeof region <= PROCESS_REGION_REGION_MAX && sizeof name <= PROCESS_REGION_NAME_MAX, "sizes");
     TRY(find_files(r, in->pid, &c, &files));
     if (os_control(c->process, OP_PROCESS_REGION, in->address, (uint64_t)&region, 0, 0).err)
         return E_NO_ENTRY;

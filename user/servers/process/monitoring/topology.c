@@ -8,7 +8,7 @@
 err_t serve_topology(struct request *r, const struct process_topology_in *in, struct process_topology_out *out)
 {
     static struct topology topology;
-    _Static_assert(sizeof topology <= PROCESS_TOPOLOGY_TOPOLOGY_MAX, "it fits the answer");
+    static_assert(sizeof topology <= PROCESS_TOPOLOGY_TOPOLOGY_MAX, "it fits the answer");
     *out = (struct process_topology_out){.topology = &topology, .topology_length = sizeof topology};
     return os_control(os_startup_handle(STARTUP_SYSTEM), OP_SYSTEM_TOPOLOGY, (uint64_t)&topology, 0, 0, 0).err;
 }

@@ -36,7 +36,7 @@ static struct {
     uint64_t server_serial; /* of the file server's endpoint */
     uint32_t end;
     struct flock_entry entries[];
-} * table;
+} *table;
 static uint32_t capacity;
 static struct hash_link *first_free;
 static struct hash_table by_badge;

@@ -7,7 +7,7 @@
 #include <os/syscall.h>
 #include <os/watch.h>
 
-_Static_assert(CHILDREN_MAX < UINT16_MAX, "an index fits a badge");
+static_assert(CHILDREN_MAX < UINT16_MAX, "an index fits a badge");
 
 static struct watch_source watchers;
 

@@ -16,7 +16,7 @@ extern unsigned long shoal_first_pfn;
 #define PAGE_OFFSET     LINUX_HEAP_OFFSET
 #define ARCH_PFN_OFFSET shoal_first_pfn
 
-#define __pa(address)            ((unsigned long)(address)-PAGE_OFFSET)
+#define __pa(address)            ((unsigned long)(address) - PAGE_OFFSET)
 #define __va(address)            ((void *)((unsigned long)(address) + PAGE_OFFSET))
 #define virt_to_pfn(address)     (__pa(address) >> PAGE_SHIFT)
 #define virt_to_page(address)    pfn_to_page(virt_to_pfn(address))

@@ -14,10 +14,7 @@ struct thread_info {
     int preempt_count;
 };
 
-#define INIT_THREAD_INFO(task)                                                                                         \
-    {                                                                                                                  \
-        .preempt_count = INIT_PREEMPT_COUNT                                                                            \
-    }
+#define INIT_THREAD_INFO(task) {.preempt_count = INIT_PREEMPT_COUNT}
 #endif
 
 #define TIF_SYSCALL_TRACE 0

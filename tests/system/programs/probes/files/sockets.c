@@ -7,11 +7,8 @@
 
 #include "file_probes.h"
 
-#define NAME(address) (struct sockaddr *)&(address), sizeof(address)
-#define MESSAGE(bytes)                                                                                                 \
-    {                                                                                                                  \
-        .msg_iov = PIECE(bytes), .msg_iovlen = 1                                                                       \
-    }
+#define NAME(address)  (struct sockaddr *)&(address), sizeof(address)
+#define MESSAGE(bytes) {.msg_iov = PIECE(bytes), .msg_iovlen = 1}
 
 static struct sockaddr_in address;
 

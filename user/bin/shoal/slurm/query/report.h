@@ -13,7 +13,7 @@ struct slurm_report {
     struct report_column {
         const struct report_field *field;
         int width;
-    } * columns;
+    } *columns;
     size_t count;
     const char *delimiter;
     bool has_no_heading, is_parsable, is_parsable2; /* the last has no delimiter at the end of a line */

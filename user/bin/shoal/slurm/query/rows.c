@@ -52,7 +52,7 @@ uint32_t slurm_read_states(const char *list)
 
 static void set_outcome(struct slurm_row *row, const struct task_row *task)
 {
-    _Static_assert(STATE_COMPLETED + OUTCOME_STATES == STATES, "the final states are the outcomes");
+    static_assert(STATE_COMPLETED + OUTCOME_STATES == STATES, "the final states are the outcomes");
     const struct sched_outcome outcome =
         sched_outcome_of(task, control_task_status(task), row->job->summary.row.state == JOB_STOPPED);
     row->end = (struct control_end){.node = task->node, .cause = task->cause, .code = task->code};
@@ -206,9 +206,9 @@ static const struct task_usage_row *deciding_task(const struct walk *w)
 
 static enum slurm_state state_of_job(const struct job_row *job)
 {
-    static const enum slurm_state of[] = {
-        [JOB_PENDING] = STATE_PENDING,     [JOB_RUNNING] = STATE_RUNNING, [JOB_STOPPING] = STATE_COMPLETING,
-        [JOB_SUCCEEDED] = STATE_COMPLETED, [JOB_FAILED] = STATE_FAILED,   [JOB_STOPPED] = STATE_CANCELLED};
+    static const enum slurm_state of[] = {[JOB_PENDING] = STATE_PENDING,     [JOB_RUNNING] = STATE_RUNNING,
+                                          [JOB_STOPPING] = STATE_COMPLETING, [JOB_SUCCEEDED] = STATE_COMPLETED,
+                                          [JOB_FAILED] = STATE_FAILED,       [JOB_STOPPED] = STATE_CANCELLED};
     const bool has_lost_dependency = job->state == JOB_FAILED && !job->failed;
     return has_lost_dependency || job->state > JOB_STOPPED ? STATE_CANCELLED : of[job->state];
 }

@@ -21,7 +21,7 @@
 static struct task {
     handle_t control;
     uint32_t position;
-} * tasks; /* by rank */
+} *tasks; /* by rank */
 
 /* A node that has not answered is not asked for its other tasks. */
 static bool signal_tasks(int number, uint32_t position)

@@ -27,7 +27,7 @@ struct image_header {
     uint32_t config_bytes; /* a multiple of 8 */
     uint32_t machine;
 };
-_Static_assert(sizeof(struct image_header) == 72, "image_header");
+static_assert(sizeof(struct image_header) == 72, "image_header");
 #define IMAGE_HASHED_FROM offsetof(struct image_header, file_bytes)
 
 /* The configuration is a sequence of strings, each with one of these letters in front. Readers skip other letters. */

@@ -39,7 +39,7 @@ struct step_record {
         };
     };
 };
-_Static_assert(sizeof(struct step_record) == 256, "a stored format");
+static_assert(sizeof(struct step_record) == 256, "a stored format");
 
 struct step_list {
     struct step_record *records;

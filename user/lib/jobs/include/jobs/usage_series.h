@@ -29,7 +29,7 @@ struct usage_series {
     uint64_t memory_bytes, peak_bytes;
     struct usage_point points[SERIES_POINTS];
 };
-_Static_assert(sizeof(struct usage_series) == 1024, "a stored format");
+static_assert(sizeof(struct usage_series) == 1024, "a stored format");
 
 static inline uint32_t series_count(const struct usage_series *s)
 {

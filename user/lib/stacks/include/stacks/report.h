@@ -64,7 +64,7 @@ struct stack_groups {
     struct stack_error {
         uint32_t node;
         char *text;
-    } * errors;
+    } *errors;
     size_t count, error_count;
     void *index;
     bool is_profile; /* set it before reading; it decides which kind of line counts */

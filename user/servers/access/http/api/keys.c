@@ -172,7 +172,7 @@ struct watch {
     char prefix[SHOAL_KEY_MAX + 1];
     uint64_t revision, oldest;
     uint32_t part, bytes;
-    _Alignas(struct cluster_change) char changes[CLUSTER_WATCH_NEXT_CHANGES_MAX];
+    alignas(struct cluster_change) char changes[CLUSTER_WATCH_NEXT_CHANGES_MAX];
 };
 
 static err_t watch_advance(struct watch *w, handle_t cluster, uint64_t deadline)

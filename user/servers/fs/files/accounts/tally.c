@@ -12,7 +12,7 @@
 #define TOLERATED_PART  256u /* of a limit */
 #define ADDING_PATIENCE NS_PER_S
 
-_Static_assert(sizeof(struct tally) == QUOTA_RESOURCES * sizeof(uint64_t), "a tally has each resource");
+static_assert(sizeof(struct tally) == QUOTA_RESOURCES * sizeof(uint64_t), "a tally has each resource");
 
 void tally_correct(struct fs *fs, uint32_t user, const uint64_t used[QUOTA_RESOURCES],
                    const uint64_t limits[QUOTA_RESOURCES])

@@ -11,7 +11,7 @@
 #define ALIAS_BIT (1ull << 63)
 #define SCATTER   0x9e3779b97f4a7c15ull
 #define GATHER    0xf1de83e19937733dull
-_Static_assert(SCATTER *GATHER == 1, "one undoes the other");
+static_assert(SCATTER * GATHER == 1, "one undoes the other");
 
 uint64_t alias_of(uint32_t snapshot, uint64_t id)
 {

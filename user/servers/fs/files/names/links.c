@@ -10,10 +10,10 @@
 #define TRANSACTION_INODE_BYTES_MAX (BODY_BYTES_MAX / 2 - 1024)
 #define HOLDS_MAX                   32u /* of one file, so that thousands of tasks can share an input */
 
-_Static_assert(2ull * TRANSACTION_INODE_BYTES_MAX + FS_SNAPSHOTS_MAX * sizeof(struct version) +
-                       sizeof(struct paxos_history) + 192 <=
-                   BODY_BYTES_MAX,
-               "with its versions, a new link and the headers");
+static_assert(2ull * TRANSACTION_INODE_BYTES_MAX + FS_SNAPSHOTS_MAX * sizeof(struct version) +
+                      sizeof(struct paxos_history) + 192 <=
+                  BODY_BYTES_MAX,
+              "with its versions, a new link and the headers");
 
 struct hold {
     uint64_t inode, directory;

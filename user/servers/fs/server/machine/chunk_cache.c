@@ -46,7 +46,7 @@ static uint32_t length_of(uint64_t id)
         uint32_t refs, bytes;
         struct chunk_header header;
     } start;
-    _Static_assert(sizeof start == sizeof(struct buffer) + sizeof start.header, "as struct buffer");
+    static_assert(sizeof start == sizeof(struct buffer) + sizeof start.header, "as struct buffer");
     return cache && !os_cache_read(cache, slot_of(id), &start, sizeof start) && start.header.id == id ? start.bytes : 0;
 }
 

@@ -35,8 +35,8 @@ struct PACKED parcel {
 
 enum parcel_state { PARCEL_EMPTY, PARCEL_SEALING, PARCEL_SEALED };
 
-_Static_assert(BODY_BYTES_MAX + sizeof(struct label) + 3 * RECORD_OVERHEAD <= BUFFER_BYTES,
-               "the offers and a record fit in a buffer");
+static_assert(BODY_BYTES_MAX + sizeof(struct label) + 3 * RECORD_OVERHEAD <= BUFFER_BYTES,
+              "the offers and a record fit in a buffer");
 
 struct PACKED greeting {
     struct PACKED {

@@ -13,7 +13,7 @@
 #define DIGITS_MAX   20u
 #define SHARES_KEY   ".shoal/fs/quota/shares"
 
-_Static_assert(CHARGES_MAX * sizeof(struct quota_usage) <= QUOTAS_USAGE_ROWS_MAX, "an answer fits in a reply");
+static_assert(CHARGES_MAX * sizeof(struct quota_usage) <= QUOTAS_USAGE_ROWS_MAX, "an answer fits in a reply");
 
 static struct lock_name key_of(uint32_t user, uint32_t resource)
 {

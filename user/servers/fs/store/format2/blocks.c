@@ -137,7 +137,7 @@ static bool is_avoided(const struct format2 *v2, uint64_t block)
 
 bool run_is_free(struct format2 *v2, uint64_t first)
 {
-    _Static_assert(TRANSFER_BLOCKS == 16, "a run is two bytes of the bitmap");
+    static_assert(TRANSFER_BLOCKS == 16, "a run is two bytes of the bitmap");
     const uint8_t *bytes = byte_of(v2, first);
     return !bytes[0] && !bytes[1];
 }

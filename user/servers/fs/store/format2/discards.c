@@ -11,7 +11,7 @@
 #define NOTES_SHARE 32u /* of the drive's memory; further notes are dropped */
 #define NOTES_BYTES (SLOTS_PER_PAGE / 8)
 
-_Static_assert(BITS_PER_PAGE <= DISK_DISCARD_BYTES / BLOCK_BYTES, "one discard can cover a page of the bitmap");
+static_assert(BITS_PER_PAGE <= DISK_DISCARD_BYTES / BLOCK_BYTES, "one discard can cover a page of the bitmap");
 
 static bool is_wanted(const struct format2 *v2)
 {

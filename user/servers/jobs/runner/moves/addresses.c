@@ -19,7 +19,7 @@
 #define DEFAULT_NETWORK 0xc6120000u /* 198.18.0.0, which RFC 2544 keeps off the Internet */
 #define NETMASK         0xffffff00u
 
-_Static_assert(SCHED_MEMBERS_MAX <= MEMBERS_MAX, "the network server knows all members");
+static_assert(SCHED_MEMBERS_MAX <= MEMBERS_MAX, "the network server knows all members");
 
 struct placement {
     struct task_row rows[SCHEDULER_TASKS_ROWS_MAX / sizeof(struct task_row)];
@@ -29,7 +29,7 @@ struct placement {
     struct member_identity identity;
 };
 
-_Static_assert(SCHEDULER_TASKS_ROWS_MAX / sizeof(struct task_row) >= MEMBERS_MAX, "one answer has all members");
+static_assert(SCHEDULER_TASKS_ROWS_MAX / sizeof(struct task_row) >= MEMBERS_MAX, "one answer has all members");
 
 /* E_AGAIN: some members are not placed yet. */
 static err_t read_rows(const struct task *task, struct placement *p)

@@ -100,7 +100,7 @@ uint64_t scratch_bytes(const struct task *task)
 static err_t begin_scratch(struct task *task)
 {
     const struct sched_spec *spec = &task->job->spec;
-    _Static_assert(sizeof task->view > SCRATCH_BEGIN_DIRECTORY_MAX, "a view's path");
+    static_assert(sizeof task->view > SCRATCH_BEGIN_DIRECTORY_MAX, "a view's path");
     return scratch_begin(node_names(), DEADLINE_NEVER, (uint64_t)spec->scratch_mib << 20, spec->memory_bytes,
                          task->row.job, cluster_user(spec->classes), task_needs_view(task), spec->movable,
                          task->scratch, task->view);

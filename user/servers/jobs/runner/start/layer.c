@@ -25,7 +25,7 @@ static err_t share_own_root(const struct task *task, const struct jobs_layer_in 
 
 static err_t share(struct task *task, struct request *r, const struct jobs_layer_in *in, handle_t *root_out)
 {
-    _Static_assert(sizeof task->layer_image > JOBS_LAYER_HASH_MAX, "an image's hash");
+    static_assert(sizeof task->layer_image > JOBS_LAYER_HASH_MAX, "an image's hash");
     if (!task->job->spec.allocation)
         return share_own_root(task, in, root_out);
     const char *own = sched_item_next(&task->job->spec, SCHED_IMAGE, NULL);

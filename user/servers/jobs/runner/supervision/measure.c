@@ -44,7 +44,7 @@ err_t measure_until_end(struct task *task, struct spawn_end *end)
     if (!control_conclusion(task->process.control, DEADLINE_NEVER, &end->cause, &end->code, &end->detail, &peak_bytes,
                             &cpu_ns, &share, &memory_kills, &is_final)) {
         os_mutex_lock(&runner.lock);
-        task->conclusion = (__typeof__(task->conclusion)){is_final, memory_kills, share};
+        task->conclusion = (typeof(task->conclusion)){is_final, memory_kills, share};
         os_mutex_unlock(&runner.lock);
         note_usage(task, peak_bytes, cpu_ns);
         return E_OK;
