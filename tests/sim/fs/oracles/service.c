@@ -26,7 +26,7 @@ struct service {
     uint64_t hopeful_at; /* when its calls may last have got further, or could not fail */
     uint64_t lease;      /* its fence at the last look */
     uint32_t missing;    /* the nodes that did not serve it then */
-    bool needs_lossy_link;
+    uint64_t needed_lossy_link_at;
 };
 
 PROBE(probes_await);
@@ -92,7 +92,8 @@ static void watch_node(uint32_t node, const struct node_set *voters, uint32_t ab
         if (out.loss_percent || in.loss_percent)
             lossy++;
     }
-    s->needs_lossy_link = missing + lossy > spare;
+    if (missing + lossy > spare)
+        s->needed_lossy_link_at = true_now();
     const bool is_member = is_running(node) && !n->isolated && !n->lacks_raft && lease == s->lease && is_granted(lease);
     if (!is_member || missing > spare || world.loss_percent || world.delay_of || world.lost_object ||
         world.may_lose_data)
@@ -144,7 +145,7 @@ enum verdict probe_probes_await(struct fs *fs, struct call *call, uint64_t id)
 {
     const enum verdict verdict = real_probes_await(fs, call, id);
     struct service *s = &services[machine_of(call->node)];
-    if (verdict == SERVER_LOST && s->needs_lossy_link)
+    if (verdict == SERVER_LOST && s->needed_lossy_link_at && true_now() < s->needed_lossy_link_at + PROBE_INTERVAL)
         s->troubled_at = true_now();
     return verdict;
 }
