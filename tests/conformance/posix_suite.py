@@ -11,7 +11,7 @@ from shoalcluster import paths
 SOURCE = Path(paths.TOP, "build/third_party/posixtestsuite/src")
 PATCHES = sorted(Path(paths.TOP, "tools/patches/posixtestsuite").iterdir())
 FOLDER = "opt/posix"  # in the image
-COMPILE = ["gcc", "-std=gnu99", "-w", "-s", "-D_GNU_SOURCE", "-Iinclude"]
+COMPILE = ["gcc", "-std=gnu99", "-fpermissive", "-w", "-s", "-D_GNU_SOURCE", "-Iinclude"]
 
 
 def functions() -> list[str]:

@@ -70,7 +70,7 @@ def has_in_order(text, *parts):
 
 def test_gdb_runs_a_program_with_breakpoints_and_steps(alice):
     commands = ["break scale", "run", "bt", "info threads", "p own_number", "set can-use-hw-watchpoints 0", "watch doubled",
-                "continue", "p doubled", "delete", "p scale(4)", "set var doubled = 7", "stepi", "next", "finish", "break execve",
+                "continue", "p doubled", "delete", "p scale(4)", "set var doubled = 7", "stepi", "finish", "next", "break execve",
                 "continue"]
     text = said(alice, f"{IN_IMAGE} {gdb(PROGRAM, *commands)}")
     assert has_in_order(text, "hit Breakpoint 1, scale (value=1.25)", "in worker (", '"reader"', "$1 = 17", "$2 = 2.5", "$3 = 8",
@@ -207,7 +207,8 @@ def test_a_job_survives_the_breakpoints_of_a_killed_debugger(cluster, alice, cau
         if cause == "move":
             cluster.wait_until(lambda: alice(f"job move {cause} {3 - node}").returncode == 0, "the move", HANG_S)
         ssh.terminate()
-    cluster.wait_until(lambda: "gdb" not in ok(alice(f"on {node} ps")), "gdb to end", HANG_S)
+    # A restarted process server still lists the end of an earlier test's gdb, in case its starter asks.
+    cluster.wait_until(lambda: not re.search(r"\bgdb +(?! |killed)", ok(alice(f"on {node} ps"))), "gdb to end", HANG_S)
     assert "survived" in said(alice, f"touch /data/{cause}.stop; job wait {cause}; job logs {cause}")
 
 

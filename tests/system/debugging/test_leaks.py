@@ -8,21 +8,22 @@ import pytest
 from clusters import booted
 from limits import HANG_S
 from sdk_build import image_with
+from shoalbench import linux_image
 
 BUILDS = {"gcc-leak": ["gcc", "-fsanitize=leak"],
           "gcc-address": ["gcc", "-fsanitize=address", "-static-libasan"],
           "clang-leak": ["clang", "-fsanitize=leak"]}
-LIBRARIES = ["ld-linux-x86-64.so.2", "libc.so.6", "libm.so.6", "libgcc_s.so.1", "libresolv.so.2", "liblsan.so.0"]
+LOADER = "ld-linux-x86-64.so.2"
 
 
 @pytest.fixture(scope="module")
 def cluster(tmp_path_factory):
     folder = tmp_path_factory.mktemp("leaks")
     for name, command in BUILDS.items():
-        subprocess.run([*command, f"-Wl,-S,--dynamic-linker=/bin/{LIBRARIES[0]},-rpath,/bin,--disable-new-dtags",
+        subprocess.run([*command, f"-Wl,-S,--dynamic-linker=/bin/{LOADER},-rpath,/bin,--disable-new-dtags",
                         Path(__file__).with_name("leaky.c"), "-o", folder / name], check=True)
-    for library in LIBRARIES:
-        shutil.copy(Path("/lib/x86_64-linux-gnu", library), folder)
+    for library in linux_image.libraries_of(folder, *(folder / name for name in BUILDS)):
+        shutil.copy(library, folder)
     with booted("test_leaks", 1, smp="2", mem=512, direct=True, build=image_with(folder, list(folder.iterdir()))) as running:
         yield running
 

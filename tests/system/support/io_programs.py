@@ -29,8 +29,9 @@ Arguments = list[str | Path]
 
 
 def gcc(*arguments: str | Path, folder: Path) -> None:
+    """The programs are older than C23."""
     paths = [f"-I{UNPACKED}/usr/include", f"-L{LIBRARIES}", f"-Wl,-rpath-link,{LIBRARIES}"]
-    subprocess.run(["gcc", "-w", "-s", "-D_GNU_SOURCE", *paths, *arguments], cwd=folder, check=True)
+    subprocess.run(["gcc", "-std=gnu17", "-fpermissive", "-w", "-s", "-D_GNU_SOURCE", *paths, *arguments], cwd=folder, check=True)
 
 
 def romio(name: str, source: Path, work: Path) -> Arguments:
