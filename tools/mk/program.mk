@@ -4,7 +4,9 @@
 # $(call PLAIN_PROGRAM,NAME,SOURCES,INCLUDE FLAGS) is for those that go without the C library: they get libos, lib/base, and
 # the string functions of user/lib/plain, and begin at os_main.
 PROGRAM_LD := user/libos/program.ld
-PROGRAM_LDFLAGS := $(WHOLE_LDFLAGS) -static -nostdlib --gc-sections -z max-page-size=4096 -z noexecstack --build-id=none -T $(PROGRAM_LD)
+# Without norelro, lld 22 puts a .got after the thread-local sections, and then gives their segment the wrong size.
+PROGRAM_LDFLAGS := $(WHOLE_LDFLAGS) -static -nostdlib --gc-sections -z max-page-size=4096 -z noexecstack -z norelro \
+  --build-id=none -T $(PROGRAM_LD)
 
 # The same source can be in several programs with different flags: objects lie below the program's own folder.
 define PROGRAM_OBJECT

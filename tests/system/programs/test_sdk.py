@@ -110,3 +110,14 @@ def test_the_sdk_works_with_debians_own_clang(sdk, tmp_path):
     (tmp_path / "old.c").write_text("int sum(a, b) int a, b; { return a + b; }\ntypedef int bool;\n")
     subprocess.run([sdk / "bin/shoal-cc", "headers.c", "old.c", sdk / "examples/lock.c"], cwd=tmp_path, check=True,
                    env={"PATH": "/usr/bin:/bin"})
+
+
+@pytest.mark.gate
+def test_a_global_offset_table_leaves_thread_local_storage_whole(sdk, tmp_path):
+    """The linker takes the offsets of thread-local variables from the size of their segment."""
+    (tmp_path / "got.c").write_text("__thread int set = 1; __thread char zeros[65536]; extern int absent __attribute__((weak));\n"
+                                    "int main(void) { return &absent ? 1 : zeros[set]; }\n")
+    subprocess.run([sdk / "bin/shoal-cc", "-fPIC", "got.c"], cwd=tmp_path, check=True)
+    headers = subprocess.check_output(["readelf", "--wide", "--sections", "--segments", tmp_path / "a.out"], text=True)
+    segment = next(line.split() for line in headers.splitlines() if line.startswith("  TLS "))
+    assert " .got " in headers and int(segment[5], 16) > 65536
