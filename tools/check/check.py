@@ -56,7 +56,9 @@ CPPCHECK = ["cppcheck", "-q", "--std=c11", "--enable=warning,performance,portabi
             *[f"--suppress={name}" for name in CPPCHECK_IGNORED + CPPCHECK_IGNORED_13 + CPPCHECK_FALSE]]
 CHANGED_SECONDS = 120
 TIDY_FLAGS = ["-std=c23", "-ffreestanding"]
-TIDY_CHECKS = "-*,clang-analyzer-*,-clang-analyzer-security.insecureAPI.*,-clang-analyzer-core.FixedAddressDereference"
+# The analyser does not know C23's va_start, and takes every va_list for uninitialised.
+TIDY_CHECKS = ("-*,clang-analyzer-*,-clang-analyzer-security.insecureAPI.*,-clang-analyzer-core.FixedAddressDereference,"
+               "-clang-analyzer-security.VAList")
 TIDY_FOLDERS = ("boot/handover/kernel_file.c", "boot/handover/memory_map.c", "boot/machine/smbios.c", "lib/")
 
 

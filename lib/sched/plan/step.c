@@ -38,6 +38,7 @@ bool sched_place_step(const struct sched_step *step, struct sched_step_part *par
         const struct sched_step_node *share = candidate(step, part, attempt++);
         if (!share)
             return false;
+        ASSERT(share->node >= 1 && share->node <= CLUSTER_NODES_MAX);
         if (demand.own[share->node - 1])
             continue;
         const struct sched_node node = node_of(share);
