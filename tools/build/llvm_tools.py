@@ -9,4 +9,6 @@ def folder() -> str:
 
 
 def put_first_in_path() -> None:
-    os.environ["PATH"] = os.pathsep.join(dict.fromkeys([folder(), *os.get_exec_path()]))
+    """A caller that already has the folder in PATH has chosen the order."""
+    if folder() not in os.get_exec_path():
+        os.environ["PATH"] = os.pathsep.join([folder(), *os.get_exec_path()])
