@@ -19,6 +19,7 @@
 #include <control/storage.h>
 #include <idl/fs.h>
 #include <idl/lease.h>
+#include <idl/names.h>
 #include <idl/net.h>
 #include <images/store.h>
 #include <os/service.h>
@@ -136,6 +137,7 @@ err_t net_bond(handle_t service, uint64_t deadline, char *mode_out, void *links_
     memcpy(links_out, links, sizeof links);
     return E_OK;
 }
+err_t names_open(handle_t service, uint64_t deadline, uint32_t flags, uint32_t mode, const char *path, handle_t *file_out, uint32_t *kind_out, uint64_t *bytes_out) { return os_create(HANDLE_NONE, OBJECT_ENDPOINT, 0, 0, 0, file_out); }
 err_t fs_counters(handle_t service, uint64_t deadline, uint64_t *permit_requests_out) { *permit_requests_out = 12; return E_OK; }
 err_t control_clock_read(handle_t cluster, uint32_t node, uint32_t samples, struct control_clock *clock) { return E_OK; }
 void control_event_report(handle_t cluster, const char *actor, uint32_t node, const char *text) { snprintf(world->event, sizeof world->event, "%s %s", actor, text); }

@@ -5,6 +5,7 @@
 #include "http/protocol/tls.h"
 
 #include <abi/bond_link.h>
+#include <abi/file.h>
 #include <base/mac_text.h>
 #include <base/time_units.h>
 #include <control/disk_health.h>
@@ -13,6 +14,7 @@
 #include <control/nodes.h>
 #include <control/overdue.h>
 #include <idl/fs.h>
+#include <idl/names.h>
 #include <idl/net.h>
 #include <math.h>
 #include <os/service.h>
@@ -152,7 +154,8 @@ static void write_fs_counters(struct page *p)
     const uint64_t deadline = os_deadline_ms(MS_PER_S);
     uint64_t permit_requests;
     handle_t server;
-    if (os_lookup("fs", deadline, &server) != E_OK)
+    if (names_open(os_startup_handle(STARTUP_NAMES), deadline, OPEN_READ | OPEN_WRITE, 0, "/svc/fs", &server, NULL,
+                   NULL))
         return;
     if (fs_counters(server, deadline, &permit_requests) == E_OK)
         METRIC(p, "fs_permit_requests_total", permit_requests,
