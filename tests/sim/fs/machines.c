@@ -142,6 +142,7 @@ void host_send(struct fs *fs, struct envelope *envelope)
     const struct sim_link link = link_between(from, to);
     is_lost |= link.is_cut && link.is_quiet;
     if (is_lost || link.is_cut || !reaches(from, to) || below(100) < world.loss_percent) {
+        trace_message(from, to, &envelope->header, DEADLINE_NEVER);
         envelope_free(envelope);
         if (!is_lost && (link.is_cut || below(20)))
             rpc_peer_failed(fs, number_of(to));
@@ -151,6 +152,7 @@ void host_send(struct fs *fs, struct envelope *envelope)
     if (world.keeps_order)
         arrives_at = true_now() + NS_PER_MS / 2;
     arrives_at += delay + delay_on(link) + larger(world.nodes[to].resumes_at, true_now()) - true_now();
+    trace_message(from, to, &envelope->header, arrives_at);
     struct packet *packet = allocate(sizeof *packet);
     envelope->node = fs->node;
     *packet = (struct packet){NULL, arrives_at, on(to), envelope};

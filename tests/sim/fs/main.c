@@ -1,10 +1,11 @@
 /* Runs seeds, each in a process of its own. The seed also selects the scenario.
  *
  *     fs [--seed FIRST] [--seeds COUNT] [--scenario NAME] [--trace] [--stop] [--fixture FILE|-] [--level N]
- *        [--files COUNT] [--numbers plain|sparse|large] [--nodes COUNT] [--lend] [--encrypt]
+ *        [--files COUNT] [--numbers plain|sparse|large] [--nodes COUNT] [--lend] [--encrypt] [--messages]
  *
  * The seed also selects the nodes' numbers, unless --numbers does. With `large`, they work as in a large cluster.
  * --encrypt suits the scenarios that do not search the images of disks.
+ * --messages prints each message between servers.
  * With --lend, programs read and look up paths under grants wherever they can.
  * With --nodes, it selects among the scenarios that run on any number of nodes. */
 #include "oracles/oracles.h"
@@ -242,6 +243,7 @@ int main(int argc, char **argv)
     bool stop = false;
     for (int i = 1; i < argc; i++) {
         world.trace |= !strcmp(argv[i], "--trace");
+        world.traces_messages |= !strcmp(argv[i], "--messages");
         world.lends |= !strcmp(argv[i], "--lend");
         world.encrypts |= !strcmp(argv[i], "--encrypt");
         stop |= !strcmp(argv[i], "--stop");

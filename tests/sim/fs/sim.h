@@ -132,7 +132,7 @@ struct world {
     bool lends;                        /* programs try their grants first, as libc does */
     uint64_t lent_lookups, lent_reads; /* that have needed no server */
     bool has_full_lock_table, has_space_shares;
-    bool trace;
+    bool trace, traces_messages;
 };
 
 extern struct world world;
@@ -172,6 +172,9 @@ uint32_t number_of(uint32_t node);
 uint32_t machine_of(uint32_t number);
 bool has_mark(uint64_t store);
 err_t reach_raft(const struct fs *fs);
+
+/* message_trace.c. `arrives_at` is DEADLINE_NEVER for a lost message. */
+void trace_message(uint32_t from, uint32_t to, const struct rpc_header *header, uint64_t arrives_at);
 
 /* caches.c. As a copy under a timed grant on that server's node. */
 #define MEMBERSHIP_TIME (100 * NS_PER_MS)
