@@ -410,8 +410,10 @@ static void note_missed_deletes(const struct fanout *f)
             node_set_add(&f->fs->rpc->missed_deletes, f->placement.replicas[i].node);
 }
 
-static void delete_chunks(struct fs *fs, struct slice ids)
+/* Returns the ids whose deletion a new epoch has overtaken. */
+static struct array delete_in_epoch(struct fs *fs, struct slice ids)
 {
+    struct array overtaken = {0};
     struct fanout *deletes = allocate(SCAN_BATCH * sizeof *deletes);
     const struct packed_id *next = ids.at;
     for (size_t left = ids.bytes / sizeof *next, count; left; left -= count, next += count) {
@@ -422,11 +424,26 @@ static void delete_chunks(struct fs *fs, struct slice ids)
         }
         for (size_t i = 0; i < count; i++) {
             fanout_wait_responsive(&deletes[i], deletes[i].started + RPC_PATIENCE);
-            note_missed_deletes(&deletes[i]);
+            if (fanout_with(&deletes[i], E_STALE_FENCE) && deletes[i].header.epoch != fs->roster->epoch)
+                array_add(&overtaken, SLICE_OF(next[i].id));
+            else
+                note_missed_deletes(&deletes[i]);
             fanout_end(&deletes[i]);
         }
     }
     release(deletes);
+    return overtaken;
+}
+
+static void delete_chunks(struct fs *fs, struct slice ids)
+{
+    struct array left = delete_in_epoch(fs, ids);
+    while (left.bytes) {
+        const struct array overtaken = delete_in_epoch(fs, array_slice(&left));
+        array_free(&left);
+        left = overtaken;
+    }
+    array_free(&left);
 }
 
 void chunks_delete(struct fs *fs, struct slice ids)
