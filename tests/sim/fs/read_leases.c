@@ -60,7 +60,7 @@ static void begin_case(void)
 {
     memset(delays, 0, sizeof delays);
     isolate(HOLDER, false);
-    pause_for(2 * LEASE_GRANTED);
+    pause_for(LEASE_GRANTED + HOLDER_REST_TIME);
     await_health(on(HOLDER));
     watched += 2;
     other = watched + 1;
@@ -145,6 +145,14 @@ static void check_lost_holder(void)
     isolate(HOLDER, true);
     EXPECT(increment(WRITER, watched) < LEASE_GRANTED + QUICK && increment(WRITER, other) < QUICK);
     EXPECT(look(watched) == 0);
+}
+
+static void check_lost_release(void)
+{
+    begin_with_leases();
+    delays[RPC_RELEASE] = DEADLINE_NEVER;
+    EXPECT(increment(WRITER, watched) > QUICK && look(watched) == 2);
+    EXPECT(increment(WRITER, watched) < QUICK);
 }
 
 static void check_pause(void)
@@ -281,6 +289,7 @@ void scenario_read_leases(void)
     check_savings();
     check_recall();
     check_lost_holder();
+    check_lost_release();
     check_pause();
     check_lost_recall(false);
     check_lost_recall(true);

@@ -1,5 +1,5 @@
 /* Questions to all servers of a large cluster, with a merger and a forwarder that are slow, lost or cut off.
- * Queues for a register, with a lost keeper and a server that never leaves. */
+ * Queues for a register, with a lost keeper, a server that never leaves, and one whose request comes late. */
 #include "files/uses.h"
 #include "mappings/kept_states.h"
 #include "quorum/broadcast.h"
@@ -13,6 +13,7 @@ static uint32_t questions[FEW_MACHINES + 1]; /* that each node was sent */
 static uint32_t deaf_to;                     /* bits of the nodes whose messages do not reach the holder */
 static uint8_t lost_op;
 static uint64_t answer_delay; /* of the bystander */
+static uint64_t queue_delay;  /* of the next request for a place */
 static uint64_t inodes[2];
 static bool is_done, has_found;
 
@@ -23,6 +24,11 @@ static uint64_t delay_of(uint32_t from, const struct envelope *e)
         EXPECT(!node_set_has(&group, number_of(e->node)));
     if ((lost_op && e->header.op == lost_op) || (e->node == HOLDER && deaf_to >> from & 1))
         return DEADLINE_NEVER;
+    if (e->header.op == RPC_QUEUE && e->header.call && queue_delay) {
+        const uint64_t delay = queue_delay;
+        queue_delay = 0;
+        return delay;
+    }
     if (e->header.op == RPC_IS_OPEN)
         questions[e->node]++;
     return from == BYSTANDER && e->header.op == RPC_REPLY && !e->header.store ? answer_delay : 0;
@@ -152,6 +158,22 @@ static void stand_in_queue(struct fs *fs)
     queues_leave(fs, &places);
 }
 
+static void withdrawal_overtakes_request(void)
+{
+    struct queue_places places = {0};
+    const uint32_t keeper = machine_of(roster_place(on(ASKER)->roster, inodes[0]).replicas[0].node);
+    const uint32_t other = keeper % FEW_MACHINES + 1;
+    const uint64_t arrives_at = host_now() + 2 * RPC_PATIENCE;
+    queue_delay = arrives_at - host_now();
+    EXPECT(queues_await_front(on(other), &places, inodes[0]));
+    queues_leave(on(other), &places);
+    pause_for(arrives_at + HEDGE_DELAY - host_now());
+    const uint64_t began_at = host_now();
+    EXPECT(queues_await_front(on(keeper), &places, inodes[0]) && host_now() < began_at + HEDGE_DELAY);
+    queues_leave(on(keeper), &places);
+    EXPECT(register_reaches_majority(on(other), inodes[0])); /* it no longer avoids the keeper */
+}
+
 static void servers_queue(void)
 {
     struct queue_places places = {0};
@@ -201,6 +223,7 @@ void scenario_relays(void)
     await_health(on(ASKER));
     world.delay_of = delay_of;
     servers_queue();
+    withdrawal_overtakes_request();
     questions_share_a_round();
     late_question_gets_its_own_round();
     relays_fail();

@@ -29,7 +29,7 @@ $(FS_FIXTURES): $(BUILD)/sim/%: tests/sim/fs/fixtures/%.xz
 # A kept seed names its scenario and its numbers, since a new scenario changes what a bare seed selects.
 fs_kept_seeds = $(foreach seed,$(2),$(FS_SIM),--scenario,$(1),--numbers,plain,--seed,$(seed))
 SIM_TESTS += $(call fs_kept_seeds,faults,567 2258 2741 3254) $(call fs_kept_seeds,bad-sectors,3 6 34 3713 4413 4713) \
-  $(call fs_kept_seeds,backup,36 92 413829) $(call fs_kept_seeds,snapshot-cut,112) $(call fs_kept_seeds,check-across-epochs,5 21 57) \
+  $(call fs_kept_seeds,backup,36 92 413829) $(call fs_kept_seeds,snapshot-cut,112) $(call fs_kept_seeds,snapshots,34) $(call fs_kept_seeds,check-across-epochs,5 21 57) \
   $(call fs_kept_seeds,open-files,1 2) $(call fs_kept_seeds,mirror-choice,300821) $(call fs_kept_seeds,disk-faults,411958) \
   $(FS_SIM),--scenario,write-order,--seeds,5 $(FS_SIM),--scenario,unmirror-full-disk,--seeds,4
 SIM_TESTS += $(FS_SIM),--seeds,93 $(FS_FIXTURES:%=$(FS_SIM),--fixture,%) $(FS_SIM),--level,3,--fixture,$(firstword $(FS_FIXTURES)) \
@@ -46,9 +46,9 @@ SIM_TESTS += $(FS_SANITIZED),--seeds,4 $(FS_SIM),--scenario,mixed,--seeds,36
 SIM_TESTS += $(FS_SIM),--scenario,bad-links,--seeds,20 $(FS_SIM),--scenario,laggards,--seeds,20 $(FS_SIM),--scenario,laggards,--nodes,3,--seed,5400
 FS_SEEDS_OF_THREE_NODES := 800434 800919 801015 830174 830520 831128 831195 841614 900810 901270 901435 910325 911980 971164 \
   972079 972295 972472 1210375 1210405 1211205 1213250 1300180 1300485 1510380 1511985 \
-  1603444 3000820
+  1603444 2700140 3000820
 FS_SEEDS_OF_TEN_NODES := 700023 980023 980085 980147 980300 980362 980472 980687 980790 980897 980937 981172 981289 981322 981382 1100251 \
-  1100544 1201127 1202054 1202075 1202220 1203114 1400169 1500300 1500590 1500705 1610399 2200867 2500269
+  1100544 1201127 1202054 1202075 1202220 1203114 1400169 1500300 1500590 1500705 1610399 2200867 2500269 2800212 3100733
 SIM_TESTS += $(FS_SIM),--nodes,10,--seeds,5 $(foreach seed,$(FS_SEEDS_OF_TEN_NODES),$(FS_SIM),--nodes,10,--seed,$(seed)) \
   $(foreach seed,$(FS_SEEDS_OF_THREE_NODES),$(FS_SIM),--nodes,3,--seed,$(seed))
 SIM_TESTS += $(foreach seed,1361 2749,$(FS_SIM),--scenario,bad-links,--nodes,3,--seed,$(seed)) \

@@ -7,6 +7,7 @@ static struct opener openers[NODES + 1];
 static bool strips_terms; /* from node 2's requests, as if it ran release 0.7 */
 static uint64_t stalled_until;
 static uint64_t answer_delay, delayed_call; /* of the next permit for node 2 */
+static uint64_t probe_delay;                /* to node 2, which meanwhile gets no recall */
 
 static uint64_t delay_of(uint32_t from, const struct envelope *e)
 {
@@ -14,6 +15,8 @@ static uint64_t delay_of(uint32_t from, const struct envelope *e)
         e->body->bytes = offsetof(struct permit_request, term);
     if (e->node == 2 && e->header.op == RPC_RECALL_PERMITS && e->header.epoch == RECALL_PROBE && strips_terms)
         return DEADLINE_NEVER; /* that release answers only after its commit */
+    if (e->node == 2 && e->header.op == RPC_RECALL_PERMITS && probe_delay)
+        return e->header.epoch == RECALL_PROBE ? probe_delay : DEADLINE_NEVER;
     if (from == 2 && e->header.op >= RPC_READ && host_now() < stalled_until)
         return stalled_until - host_now();
     if (from == 2 && e->header.op == RPC_PERMIT && answer_delay && !delayed_call)
@@ -224,6 +227,27 @@ static void busy_writer_is_awaited(void)
     end_case("newer");
 }
 
+/* A server that is overdue gets only a moment for each probe. */
+static void late_probe_ends_suspicion(void)
+{
+    struct call recall;
+    struct event answered = {0};
+    begin_case(1);
+    const uint64_t id = openers[2].file->id;
+    probe_delay = DEADLINE_NEVER;
+    rpc_start(on(1), &recall, &answered, number_of(2), (struct rpc_header){.op = RPC_RECALL_PERMITS, .object = id},
+              NULL);
+    while (probes_await(on(1), &recall, id) != SERVER_LOST)
+        continue;
+    probe_delay = 3 * NS_PER_S / 2;
+    const uint64_t deadline = host_now() + 3 * SILENCE;
+    while (probes_await(on(1), &recall, id) != SERVER_WORKS)
+        EXPECT(host_now() < deadline);
+    rpc_end(on(1), &recall);
+    probe_delay = 0;
+    end_case("");
+}
+
 /* Node 2's permit is for a range that nobody else wants. */
 static void writer_of_other_bytes_is_spared(void)
 {
@@ -416,6 +440,7 @@ void scenario_terms(void)
     late_permit_loses_no_write();
     busy_writer_is_awaited();
     silent_arbiter_is_awaited_once();
+    late_probe_ends_suspicion();
     writer_of_other_bytes_is_spared();
     term_spares_other_writers();
     long_pause_is_not_forgotten(false);

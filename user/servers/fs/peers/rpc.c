@@ -284,10 +284,21 @@ static void exchange_rosters(struct fs *fs, const struct envelope *reply)
     }
 }
 
+/* Rule 1 of quorum/probes.h. */
+static void note_late_probe(struct peer *peer, err_t err)
+{
+    peer->late_probe = 0;
+    peer->has_failed_probe |= err == E_IO;
+    if (!err)
+        peer->suspected_until = 0;
+}
+
 static void receive_reply(struct fs *fs, struct envelope *reply)
 {
     err_t err = reply->header.version == PROTOCOL_VERSION ? reply->header.err : E_NOT_SUPPORTED;
     note_reply(fs, reply->node, reply->header.call);
+    if (reply->header.call == fs_peer(fs, reply->node)->late_probe)
+        note_late_probe(fs_peer(fs, reply->node), err);
     if (err == E_STALE_FENCE)
         exchange_rosters(fs, reply);
     if (reply->header.store) {

@@ -26,8 +26,13 @@ static bool probe(struct fs *fs, const struct call *call, uint64_t id, uint64_t 
         rpc_ping(fs, call->node); /* or a slow probe would look like a silence */
         host_wait(call->answered, smaller(deadline, host_now() + HEDGE_DELAY));
     }
+    struct peer *peer = fs_peer(fs, call->node);
+    if (probe.pending && (!peer->late_probe || host_now() >= peer->late_probe_at + SILENCE)) {
+        peer->late_probe = probe.id;
+        peer->late_probe_at = host_now();
+    }
+    peer->has_failed_probe |= probe.err == E_IO;
     rpc_end(fs, &probe);
-    fs_peer(fs, call->node)->has_failed_probe |= probe.err == E_IO;
     return probe.err == E_OK;
 }
 

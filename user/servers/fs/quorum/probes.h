@@ -6,7 +6,8 @@
  *
  * 1. A server is *suspected* from the start of a wait in which it has not passed a probe, or from that of its silence.
  *    The suspicion lasts until it passes one, serves a call about the probed register, or nobody here waits for it any
- *    more. So it is awaited once, and not for each of its files.
+ *    more. So it is awaited once, and not for each of its files. A pass also counts if it comes after the wait, since
+ *    the server's round trip may have grown beyond the measured one.
  * 2. It may be given up after SILENCE of suspicion, and after one more probe. When its silence ends, that time
  *    begins anew once, since it may still be waiting for requests that were lost.
  * 3. Only a server that can confirm its own lease gives up another, and the time begins anew if it cannot. So an

@@ -285,7 +285,9 @@ void queues_serve(struct fs *fs, struct envelope *request)
     struct kept_queue *q = find_queue(fs, request->header.object);
     uint64_t given_up = 0;
     node_set_remove(&fs->rpc->suspects, request->node);
-    if (request->header.call) {
+    if (request->header.call && request->header.call == fs_peer(fs, request->node)->withdrawn_call) {
+        envelope_free(request);
+    } else if (request->header.call) {
         const struct waiter waiter = waiter_of(request), *others = q->waiters.at;
         size_t younger = 0;
         while (younger < q->waiters.bytes / sizeof waiter && others[younger].since > waiter.since)
@@ -298,6 +300,8 @@ void queues_serve(struct fs *fs, struct envelope *request)
             q->front = 0;
         if (given_up == PASSED_OVER)
             note_passed_over(q, request->node);
+        else
+            fs_peer(fs, request->node)->withdrawn_call = given_up;
         envelope_free(request);
     }
     if ((given_up && given_up != q->front_call) || host_now() < q->moved_until)

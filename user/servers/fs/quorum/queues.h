@@ -12,7 +12,7 @@
  * 4. An operation takes its places in the order of the registers' ids, so two operations never wait for each other.
  * 5. The keeper rejects a request before the caller would take it for silent. The caller then queues again, and
  *    loses nothing, since the oldest operation is next. The requests of a server that has overstayed or failed are
- *    rejected too. A caller that stops waiting withdraws its request.
+ *    rejected too. A caller that stops waiting withdraws its request. The withdrawal may arrive first.
  * 6. Safety does not depend on queues. A server that reaches no keeper goes on without a place. So does one that is cut
  *    off from the lock service, since it would wait for its lease at the front. So does one that finds no majority
  *    after a rejection, since its time in the queue would only put off its failure.

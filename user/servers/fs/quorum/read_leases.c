@@ -18,7 +18,8 @@
  * 7. Leases are not stored. A store that may have granted some under another server accepts nothing for one lifetime.
  * 8. A lease holds in one epoch. While the members change, a store counts as swept only once the leases of earlier
  *    epochs have ended. The quorum of every valid lease therefore intersects every quorum that can choose a value.
- * 9. A holder that was slow to release a lease gets no new ones for a while, since each would hold up a writer.
+ * 9. A holder that is slow to release a lease, or never does, gets no new ones for a while, since each would hold
+ *    up a writer.
  * 10. Programs read some leased registers without the server (files/lending). The server *relies* on their grantors.
  *    It withdraws such a register before it gives up the lease, and everything before it drops all leases from one of
  *    those grantors. The programs' grants end with the lifetimes. */

@@ -4,8 +4,7 @@
 #include "store/grantor.h"
 #include "store/drives.h"
 
-#define SETS_SHARE  32u             /* of the server's memory */
-#define REST_TIME   (10 * NS_PER_S) /* of a holder that was slow to release a lease */
+#define SETS_SHARE  32u /* of the server's memory */
 #define SLOTS_MIN   16u
 #define CALLS_APART (1u << 24)        /* at most, to count as calls of one incarnation */
 #define IDLE_HOLDER (3600 * NS_PER_S) /* after which it is forgotten */
@@ -140,6 +139,18 @@ static bool is_awaited(const struct drive *drive, uint64_t id)
     return request != NULL;
 }
 
+/* A holder whose release takes long rests, and so does one whose release never comes. */
+static void rest_late_holders(struct fs *fs)
+{
+    EACH (const struct recall, recall, fs->granted->recalls) {
+        const uint64_t awaited_until = smaller(host_now(), recall->until);
+        if (awaited_until <= recall->sent_at + HEDGE_DELAY)
+            continue;
+        struct holder *holder = holder_of(fs, recall->node);
+        holder->rests_until = larger(holder->rests_until, awaited_until + HOLDER_REST_TIME);
+    }
+}
+
 uint64_t grantor_grant(struct drive *drive, const struct envelope *read)
 {
     struct fs *fs = drive->fs;
@@ -149,6 +160,7 @@ uint64_t grantor_grant(struct drive *drive, const struct envelope *read)
         is_awaited(drive, read->header.object))
         return 0;
     limit_memory(fs);
+    rest_late_holders(fs);
     struct holder *holder = holder_of(fs, read->node);
     if (host_now() < holder->rests_until)
         return 0;
@@ -173,9 +185,11 @@ static bool has_given_up(const struct holder *holder, const struct envelope *req
     return request->header.op != RPC_ADOPT && request->node == holder->node && is_later_call;
 }
 
-static void drop_ended_recalls(struct array *recalls, uint64_t now)
+static void drop_ended_recalls(struct fs *fs, uint64_t now)
 {
+    struct array *recalls = &fs->granted->recalls;
     size_t count = 0;
+    rest_late_holders(fs);
     EACH (const struct recall, recall, *recalls) {
         if (now < recall->until)
             ((struct recall *)recalls->at)[count++] = *recall;
@@ -202,7 +216,7 @@ uint64_t grantor_make_way(struct drive *drive, const struct envelope *request)
         if (set_remove(&holder->leased, id) && !has_given_up(holder, request))
             send_recall(fs, holder, id);
     }
-    drop_ended_recalls(&fs->granted->recalls, now);
+    drop_ended_recalls(fs, now);
     EACH (const struct recall, recall, fs->granted->recalls) {
         if (recall->id == id || recall->id == EVERY_REGISTER)
             until = larger(until, recall->until);
@@ -213,13 +227,10 @@ uint64_t grantor_make_way(struct drive *drive, const struct envelope *request)
 void grantor_serve_release(struct fs *fs, const struct envelope *release)
 {
     EACH (struct recall, recall, fs->granted->recalls) {
-        if (recall->node != release->node || recall->serial != release->header.object)
-            continue;
-        recall->until = 0;
-        if (host_now() > recall->sent_at + HEDGE_DELAY)
-            holder_of(fs, recall->node)->rests_until = host_now() + REST_TIME;
+        if (recall->node == release->node && recall->serial == release->header.object)
+            recall->until = smaller(recall->until, host_now());
     }
-    drop_ended_recalls(&fs->granted->recalls, host_now());
+    drop_ended_recalls(fs, host_now());
     EACH_DRIVE (drive, fs) {
         if (drive->replica.deferred.first) {
             drive->replica.deferred_until = 0;

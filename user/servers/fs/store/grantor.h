@@ -3,9 +3,10 @@
 
 #include "fs.h"
 
-#define LEASE_HELD_S   2u
-#define LEASE_GRANTED  (3 * NS_PER_S) /* the difference allows for clocks of different speeds */
-#define EVERY_REGISTER 0u             /* as the id in a recall */
+#define LEASE_HELD_S     2u
+#define LEASE_GRANTED    (3 * NS_PER_S)  /* the difference allows for clocks of different speeds */
+#define HOLDER_REST_TIME (10 * NS_PER_S) /* after it was slow to release a lease */
+#define EVERY_REGISTER   0u              /* as the id in a recall */
 
 struct granted_leases {
     struct array holders, recalls;
