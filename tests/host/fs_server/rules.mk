@@ -6,7 +6,8 @@ FS_HANDLERS := $(addprefix $(FS)/server/,events.c main.c name_space.c watched.c 
     serve_paths.c serve_quotas.c serve_recovery.c)
 FS_UNDO := $(filter-out %_files.c,$(wildcard user/bin/mover/data/*.c)) $(addprefix user/bin/mover/,map.c records.c) \
   tests/host/fs_server/mover.c
-FS_MACHINES := $(FS_CORE) $(XTS_SOURCES) lib/base/format.c $(addprefix tests/sim/fs/,caches.c departure.c disks.c helpers.c locks.c machines.c tasks.c)
+FS_MACHINES := $(FS_CORE) $(XTS_SOURCES) lib/base/format.c $(addprefix tests/sim/fs/,caches.c departure.c disks.c helpers.c locks.c machines.c \
+  message_trace.c tasks.c)
 HOST_SRCS_fs_server := $(FS_HANDLERS) $(FS_UNDO) user/lib/jobs/checkpoint.c lib/base/crc32c.c \
   $(addprefix user/libos/,serve.c stub.c) $(VFS_SERVE) user/lib/pager/cache_table.c \
   $(filter $(foreach name,capture direct_read directory file fs inotify lookups names quotas recovery replicas snapshots special transfer,$(GEN)/idl/$(name)_%),$(IDL_SOURCES)) \
