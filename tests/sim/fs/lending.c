@@ -98,7 +98,7 @@ static void begin_case(void)
     memset(delays, 0, sizeof delays);
     delayed_object = 0;
     isolate(READER, false);
-    pause_for(4 * LEASE_GRANTED); /* a holder that was slow has rested */
+    pause_for(LEASE_GRANTED + HOLDER_REST_TIME);
     await_health(on(READER));
     pause_for(NS_PER_S - host_clocks(on(READER)).monotonic % NS_PER_S);
     (void)expect_read();
@@ -159,8 +159,10 @@ static void check_lost_recall(bool renews)
     delays[RPC_RECALL] = DEADLINE_NEVER;
     rewrite(WRITER);
     delays[RPC_RECALL] = 0;
-    if (renews)
+    if (renews) {
+        pause_for(HOLDER_REST_TIME);
         warm(ALICE, "top");
+    }
     expect_current();
 }
 

@@ -172,7 +172,7 @@ static void check_lost_recall(bool another_arrives)
     delays[RPC_RECALL] = 0;
     if (another_arrives)
         increment(WRITER, other);
-    pause_for(QUICK);
+    pause_for(HOLDER_REST_TIME + QUICK);
     EXPECT(look(other) == (another_arrives ? 2u : 1u) && look(watched) == 2);
 }
 
