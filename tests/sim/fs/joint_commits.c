@@ -1,6 +1,7 @@
 /* One case for each rule of files/joint/joint.h. Node 1 combines, and the others offer. */
 #include "files/joint/joint.h"
 #include "heal/heal.h"
+#include "quorum/handover.h"
 #include "quorum/lease.h"
 #include "sim.h"
 
@@ -123,6 +124,37 @@ static void late_offer_undoes_nothing(void)
     OK(results[2]);
     OK(write_file(on(1), "file", 0, text("newer")));
     end_case(text("newer"));
+}
+
+static void become_next_writer(uint32_t node, struct queue_places *places, uint64_t id)
+{
+    struct value *value;
+    EXPECT(queues_await_front(on(node), places, id));
+    OK(register_read(on(node), id, &value));
+    OK(handover_request(on(node), value));
+    value_drop(value);
+}
+
+/* Node 3 replaces the base while the combiner waits behind it, and then queues again. */
+static void combiner_keeps_its_place(void)
+{
+    struct queue_places places = {0};
+    begin_case(OPEN_APPEND);
+    const uint64_t id = openers[1].file->id;
+    become_next_writer(3, &places, id);
+    start_offer(2, 1, FILE_OFFSET_OWN, text("+second"), NO_ORIGIN);
+    openers[2].file->nodes = (struct gathering){2, 2, 0};
+    await_offer();
+    pause_for(10 * NS_PER_MS);
+    OK(path_link(on(3), "file", "other name"));
+    EXPECT(syncs_running);
+    queues_leave(on(3), &places);
+    become_next_writer(3, &places, id);
+    pause_for(HEDGE_DELAY);
+    EXPECT(!syncs_running && !results[2]);
+    queues_leave(on(3), &places);
+    OK(path_remove(on(3), "other name", false));
+    end_case(text("first+second"));
 }
 
 static void depose(uint32_t node)
@@ -303,5 +335,6 @@ void scenario_joint_commits(void)
     offer_clears_set_ids();
     offers_overlap();
     long_offer();
+    combiner_keeps_its_place();
     expect_no_garbage(on(1), 0);
 }

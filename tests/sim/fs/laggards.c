@@ -20,6 +20,8 @@ static void end_call(struct fs *fs, err_t err, const char *call)
     if (node != laggard && (err || taken > LONGEST_WAIT))
         fail("%s gives error %u on node %u after %llu ms, beside fault %u of node %u", call, err, fs->node,
              taken / NS_PER_MS, fault, number_of(laggard));
+    if (taken > LEASE)
+        host_log(fs, "%s took %llu ms beside node %u", call, taken / NS_PER_MS, number_of(laggard));
     if (node != laggard)
         longest = larger(longest, taken);
     else if (!err && is_lagging)

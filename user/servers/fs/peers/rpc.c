@@ -113,7 +113,7 @@ uint64_t rpc_longest_peak(struct fs *fs, const struct node_set *nodes)
 
 bool rpc_is_slow(struct fs *fs, uint32_t node, uint64_t id)
 {
-    if ((peak_of(fs, node) <= HEDGE_DELAY && host_now() >= fs_peer(fs, node)->late_until) || !fs->roster)
+    if ((peak_of(fs, node) < HEDGE_DELAY && host_now() >= fs_peer(fs, node)->late_until) || !fs->roster)
         return false;
     rpc_ping(fs, node); /* since other requests now avoid it */
     return peak_of(fs, node) > 2 * rpc_quorum_peak(fs, id) ||
@@ -197,10 +197,13 @@ void rpc_ping(struct fs *fs, uint32_t node)
     rpc_notify(fs, node, header, NULL);
 }
 
+/* A node that was not measured lately is pinged at once. Each server in a queue finds out by itself that a node is
+ * lost, and those behind it wait meanwhile. */
 err_t rpc_wait_unless_lagging(struct fs *fs, struct call *call, uint64_t id)
 {
     const uint64_t deadline = host_now() + RPC_PATIENCE;
-    (void)rpc_wait(call, host_now() + HEDGE_DELAY);
+    if (host_now() < fs_peer(fs, call->node)->measured_at + PING_INTERVAL)
+        (void)rpc_wait(call, host_now() + HEDGE_DELAY);
     while (call->pending && host_now() < deadline) {
         rpc_ping(fs, call->node);
         (void)rpc_wait(call, smaller(deadline, host_now() + rpc_patience(fs, call->node)));

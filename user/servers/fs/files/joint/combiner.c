@@ -234,11 +234,19 @@ static void take_step(struct fs *fs, struct combiner *c)
         (void)read_inode(fs, c);
 }
 
+/* Blocks. Rule 8. Returns whether an offer has come. */
+static bool await_returned_offers(struct fs *fs, struct combiner *c)
+{
+    if (c->places.held.bytes && c->inode.value && value_writer(c->inode.value) == fs->node)
+        host_wait(&c->changed, host_now() + HEDGE_DELAY);
+    return c->offers != NULL;
+}
+
 static void combiner_task(struct fs *fs, void *argument)
 {
     struct combiner *c = argument;
     do {
-        while (c->offers)
+        while (c->offers || await_returned_offers(fs, c))
             take_step(fs, c);
         if (!c->has_urgent_offer)
             queues_leave(fs, &c->places);

@@ -18,7 +18,9 @@
  * 7. Recalled writes are *urgent* if their server is slow to reach a majority. An attempt of its own would take it six
  *    round trips, and any other change would undo it. So it offers them to a replica of the inode, which takes one.
  *    That combiner keeps its place in the inode's queue while an urgent offer comes again on a newer base. One
- *    that is slow or cut off itself declines, and the writes then take the usual way. */
+ *    that is slow or cut off itself declines, and the writes then take the usual way.
+ * 8. A combiner may find at the front of the queue that the base is gone. If the offers will come back to it, it keeps
+ *    its place for them. Otherwise the server behind it would replace each new base too. */
 #pragma once
 
 #include "files/file.h"
