@@ -75,6 +75,24 @@ void scenario_space(void)
     EXPECT(used_percent() <= 1);
 }
 
+/* A writer that never syncs loses only its last batch. */
+static void fill_with_one_file(uint64_t disk_bytes)
+{
+    struct opener o;
+    struct file_attributes attributes;
+    err_t err = E_OK;
+    OK(opener_open(on(1), "large", OPEN_WRITE | OPEN_CREATE, 0644, NO_FENCE, &o));
+    const uint64_t promised = free_bytes();
+    while (!err)
+        err = opener_write(&o, FILE_OFFSET_OWN, pattern(1, CHUNK_BYTES), NO_ORIGIN);
+    EXPECT_ERROR(err, E_FULL);
+    (void)opener_close(&o);
+    OK(path_describe(on(1), "large", &attributes));
+    EXPECT(attributes.bytes + disk_bytes / 16 >= promised);
+    OK(path_remove(on(1), "large", false));
+    expect_no_garbage(on(1), 0);
+}
+
 /* The share of the whole partition, with its logs and its reserve. */
 void scenario_fill(void)
 {
@@ -82,6 +100,7 @@ void scenario_fill(void)
     size_t bytes = awkward_size();
     world.server_bytes = 16 << 20;
     start_cluster(1, disk_bytes, false);
+    fill_with_one_file(disk_bytes);
     OK(make_directory(on(1), "in"));
     EXPECT(fill("file", bytes) * bytes >= disk_bytes / 100 * 85);
 }

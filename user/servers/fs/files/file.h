@@ -134,6 +134,7 @@ struct files {
     struct hash_table open;
     struct list active; /* it may still have some that are no longer active */
     size_t buffered_bytes, buffered_bytes_max;
+    uint64_t batch_bytes_max; /* with the chunks that have left; see write_back.c */
     uint64_t pinned_blocks;
     struct event dirtied;
     struct array due;     /* the ids of the files that wait for write-back, the next one last */

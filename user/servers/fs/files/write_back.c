@@ -4,7 +4,9 @@
  *    a file that has to wait holds up no other.
  * 2. The buffers follow the server's memory. All servers together buffer at most half of the space that accounts must
  *    leave free, so what an account was allowed to write still fits when it is committed.
- * 3. While a store is nearly full, a node buffers only as much as one file may. */
+ * 3. While a store is nearly full, a node buffers only as much as one file may.
+ * 4. The admin role may fill a store, and then loses the batch that does not fit. So a batch is no larger than the
+ *    space that accounts must leave free, and is as small as the buffers while a store is nearly full. */
 #include "files/accounts/reserve.h"
 #include "files/accounts/usage.h"
 #include "files/file.h"
@@ -22,8 +24,9 @@ static void limit_buffers(struct fs *fs)
         bytes += members->at[i].weight * (uint64_t)WEIGHT_UNIT / members_replicas(members);
     const uint64_t reserve = bytes - reserve_deduct(bytes, bytes);
     fs->files->buffered_bytes_max = smaller(host_memory_bytes() / BUFFERS_SHARE, reserve / 2 / fs_writers(fs));
+    fs->files->batch_bytes_max = reserve;
     if (host_now() < fs->accounts->warned_until)
-        fs->files->buffered_bytes_max = 0;
+        fs->files->buffered_bytes_max = fs->files->batch_bytes_max = 0;
 }
 
 static bool is_due(const struct file *file)

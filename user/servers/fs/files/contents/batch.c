@@ -42,6 +42,8 @@ static bool is_full(const struct file *file)
     if (file->buffered_bytes > BATCH_BYTES_MAX || file->appended.bytes >= APPENDED_BYTES_MAX ||
         file->counts.changed >= COMMIT_BLOCKS_MAX)
         return true;
+    if ((uint64_t)file->counts.changed * CHUNK_BYTES > larger(files->batch_bytes_max, BATCH_BYTES_MAX))
+        return true;
     return files->buffered_bytes > BATCH_BYTES_MAX &&
            !holding_room(file->fs, file->buffered_for, RESOURCE_BUFFERED_BYTES, files->buffered_bytes_max);
 }
