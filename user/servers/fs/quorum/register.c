@@ -413,22 +413,27 @@ static bool await_unclaimed(struct fs *fs, const struct proposal *batch, size_t 
     return true;
 }
 
-/* All or none, so that two batches cannot wait for each other. Blocks. */
-static void claim_all(struct fs *fs, struct proposal *batch, size_t count)
+/* Blocks. All or none, so that two batches cannot wait for each other. False as for await_unclaimed. */
+static bool claim_all(struct fs *fs, struct proposal *batch, size_t count, uint64_t *deadline)
 {
-    (void)await_unclaimed(fs, batch, count, &(uint64_t){DEADLINE_NEVER});
+    if (!await_unclaimed(fs, batch, count, deadline))
+        return false;
     for (struct proposal *p = batch; p < batch + count; p++) {
         struct claim **link = find_claim(fs, p->id);
         ASSERT(!*link);
         p->claim = (struct claim){.id = p->id};
         *link = &p->claim;
     }
+    return true;
 }
 
 static void unclaim_all(struct fs *fs, const struct proposal *batch, size_t count)
 {
-    for (const struct proposal *p = batch; p < batch + count; p++)
-        *find_claim(fs, p->id) = p->claim.next;
+    for (const struct proposal *p = batch; p < batch + count; p++) {
+        struct claim **link = find_claim(fs, p->id);
+        if (*link == &p->claim)
+            *link = p->claim.next;
+    }
     host_wake(&fs->registers->unclaimed);
 }
 
@@ -512,8 +517,8 @@ static bool await_next_attempt(struct proposal *batch, size_t count, struct retr
     if (may_queue && !batch->sent) {
         unclaim_all(batch->fs, batch, count); /* the server at the front may need the claim, or the promise */
         is_next = await_front(batch, retry, places);
-        (void)await_unclaimed(batch->fs, batch, count, &retry->deadline);
-        claim_all(batch->fs, batch, count);
+        if (!claim_all(batch->fs, batch, count, &retry->deadline))
+            return false;
     } else if (retry->attempts > 1) {
         places->is_starved |= may_queue;
         is_next = may_queue && await_front(batch, retry, places);
@@ -544,13 +549,12 @@ static void propose(struct fs *fs, struct proposal *batch, size_t count, uint64_
     for (p = batch; p < end; p++) /* before the claim, since the node may wait long for its lease */
         if (!p->err)
             p->err = check_lease(p, changes_foreign_value(p), retry.deadline);
-    if (!await_unclaimed(fs, batch, count, &retry.deadline)) {
+    if (!claim_all(fs, batch, count, &retry.deadline)) {
         for (p = batch; p < end; p++)
             if (!p->err)
                 p->err = E_IO;
         return;
     }
-    claim_all(fs, batch, count);
     for (p = batch; p < end; p++)
         if (!p->err)
             p->err = begin_first_attempt(p);
