@@ -5,7 +5,7 @@ from pathlib import Path
 
 from conditionals import TOKEN
 
-BYTES_MAX = 832_124
+BYTES_MAX = 829_200
 LINES_MAX = 47_200
 ASSERTIONS = ("ASSERT", "assert", "_Static_assert", "static_assert")
 
