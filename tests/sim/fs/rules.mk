@@ -58,7 +58,8 @@ SIM_TESTS += $(foreach name,many-rivals terms values relays full-roster clients 
 LONG_TESTS_simulators += $(FS_SIM),--scenario,thousand-nodes $(FS_SIM),--numbers,large,--seeds,150 $(HASHRING_SIM)
 LONG_TESTS_simulators += $(FS_SIM),--scenario,mixed,--seed,37,--seeds,1000 $(FS_SANITIZED),--scenario,mixed,--seeds,20
 LONG_TESTS_simulators += $(FS_SIM),--scenario,bad-links,--seed,21,--seeds,500 $(FS_SANITIZED),--scenario,bad-links,--seeds,10
-LONG_TESTS_simulators += $(FS_SIM),--nodes,10,--seed,6,--seeds,50 $(FS_SIM),--nodes,100,--seeds,15 $(FS_SIM),--nodes,100,--seed,990087
+LONG_TESTS_simulators += $(FS_SIM),--nodes,10,--seed,6,--seeds,50 $(FS_SIM),--nodes,100,--seeds,15 \
+  $(foreach seed,990087 6320004,$(FS_SIM),--nodes,100,--seed,$(seed))
 LONG_TESTS_simulators += $(FS_SIM),--scenario,joint-faults,--seeds,100 $(FS_SANITIZED),--scenario,joint-faults,--seeds,10
 LONG_TESTS_simulators += $(FS_SIM),--seed,94,--seeds,200 $(FS_SANITIZED),--seeds,60 $(FS_SIM),--files,100000
 

@@ -306,7 +306,8 @@ static void receive_reply(struct fs *fs, struct envelope *reply)
         exchange_rosters(fs, reply);
     if (reply->header.store) {
         node_set_remove(&fs->rpc->suspects, reply->node);
-        rpc_set_suspect(fs, reply->header.store, err == E_IO);
+        if (err != E_STALE_FENCE) /* which says nothing about its disk */
+            rpc_set_suspect(fs, reply->header.store, err == E_IO);
     }
     fs->rpc->missed_write |= err == E_IO || err == E_STALE_FENCE;
     complete(fs, reply->header.call, err, reply);

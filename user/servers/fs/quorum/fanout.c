@@ -68,6 +68,16 @@ uint32_t fanout_pending(const struct fanout *f)
     return fanout_with(f, E_TIMED_OUT);
 }
 
+uint32_t fanout_suspects(const struct fanout *f)
+{
+    uint32_t replicas = 0;
+    for (uint32_t i = 0; i < f->placement.count; i++) {
+        if (suspect(f, i))
+            replicas |= 1u << i;
+    }
+    return replicas;
+}
+
 uint32_t fanout_expected(const struct fanout *f)
 {
     uint32_t replicas = 0;

@@ -24,6 +24,7 @@ bool fanout_send_next(struct fanout *f);
 uint32_t fanout_all(const struct fanout *f);
 uint32_t fanout_with(const struct fanout *f, err_t err);
 uint32_t fanout_pending(const struct fanout *f);
+uint32_t fanout_suspects(const struct fanout *f);
 uint32_t fanout_expected(const struct fanout *f); /* those that are pending, and not suspects, silent or slow */
 uint64_t fanout_patience(const struct fanout *f); /* the most with any of those */
 /* Waits for the next reply. False if none is pending or the deadline has passed; late replicas become suspects. */

@@ -161,9 +161,11 @@ static void end_phase(struct proposal *p)
     const uint32_t granted = fanout_with(f, E_OK),
                    rejected = fanout_with(f, E_CONFLICT) | fanout_with(f, E_STALE_FENCE);
     p->was_rejected = rejected != 0;
-    /* A store that lags an epoch behind may have no working disk. */
-    const uint32_t lagging = f->header.epoch == p->fs->roster->epoch ? fanout_with(f, E_STALE_FENCE) : 0;
-    p->was_answered = p->has_promises || paxos_is_quorum(f->placement.config, (granted | rejected) & ~lagging);
+    /* A store rejects an epoch without its disk. One that lags behind, or has failed before, may have none. */
+    uint32_t doubtful = fanout_with(f, E_STALE_FENCE);
+    if (f->header.epoch != p->fs->roster->epoch)
+        doubtful &= fanout_suspects(f);
+    p->was_answered = p->has_promises || paxos_is_quorum(f->placement.config, (granted | rejected) & ~doubtful);
     p->was_outbid = rejected && !paxos_is_quorum(f->placement.config, granted) &&
                     (p->was_answered || paxos_is_quorum(f->placement.config, granted | rejected | fanout_expected(f)));
     p->has_promises = p->phase == PHASE_PREPARE && paxos_is_quorum(f->placement.config, granted);
