@@ -12,12 +12,14 @@
 #include "quorum/chunk.h"
 #include "quorum/fanout.h"
 #include "quorum/garbage.h"
+#include "quorum/ids.h"
 #include "store/chunks.h"
 #include "store/drives.h"
 
 #define UPLOAD_TIME        (HEDGE_DELAY / 2)
 #define FETCHES_MAX        32u      /* beside the prefetches; the replies must fit the queue of the smallest peer */
 #define PREFETCH_KEPT      NS_PER_S /* at least, so that many readers do not displace each other's */
+#define ID_CHOICES         8u
 #define STRAGGLER_PATIENCE (2 * NS_PER_S)
 
 struct upload {
@@ -54,6 +56,25 @@ static void cache_promote(struct fs *fs, struct buffer *chunk, uint32_t slot)
     for (; slot > 0; slot--)
         cache[slot] = cache[slot - 1];
     cache[0] = chunk;
+}
+
+static bool hears_quorum(struct fs *fs, uint64_t id)
+{
+    const struct placement placement = rpc_place(fs, id);
+    uint32_t heard = 0;
+    for (uint32_t i = 0; i < placement.count; i++) {
+        if (!rpc_is_silent(fs, placement.replicas[i].node))
+            heard |= 1u << i;
+    }
+    return paxos_is_quorum(placement.config, heard);
+}
+
+uint64_t chunk_choose_id(struct fs *fs)
+{
+    uint64_t id = fs_take_ids(fs, 1);
+    for (uint32_t choice = 1; choice < ID_CHOICES && !hears_quorum(fs, id); choice++)
+        id = fs_take_ids(fs, 1);
+    return id;
 }
 
 static void start_put(struct fanout *put, struct fs *fs, struct buffer *chunk, bool lingers)

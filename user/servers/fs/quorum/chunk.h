@@ -39,6 +39,8 @@ struct uploads {
 uint64_t delta_base(const struct buffer *delta);
 struct slice delta_patches(const struct buffer *delta); /* empty for NULL */
 
+/* Takes an id for a new chunk. It passes over a few whose replicas are mostly silent. */
+uint64_t chunk_choose_id(struct fs *fs);
 /* Takes the chunk. It may stay here until uploads_wait. Blocks while the window is full. */
 void uploads_add(struct fs *fs, struct uploads *uploads, struct buffer *chunk);
 /* Returns once all are durable on a quorum. */

@@ -1,7 +1,6 @@
 /* Searches and rewrites manifests. */
 #include "files/contents/tree.h"
 #include "quorum/garbage.h"
-#include "quorum/ids.h"
 #include "store/chunks.h"
 
 static uint64_t id_at(struct slice ids, uint64_t index)
@@ -49,7 +48,7 @@ uint64_t tree_upload(struct fs *fs, struct uploads *uploads, const struct inode 
 {
     struct chunk_header header = {.level = (uint8_t)level,
                                   .generation = inode->fields.generation,
-                                  .id = fs_take_ids(fs, 1),
+                                  .id = chunk_choose_id(fs),
                                   .inode = inode->value->id,
                                   .index = index};
     uploads_add(fs, uploads, chunk_make(header, data));
