@@ -456,13 +456,31 @@ static err_t read_outcome(struct proposal *p)
     return outcome == PAXOS_CONFLICT ? E_CONFLICT : E_AGAIN;
 }
 
-/* Blocks. Returns whether a proposal needs another attempt. */
+/* Blocks briefly. Whether its accept is still undecided then, as while a store waits for a read lease to end. */
+static bool is_held_up(struct proposal *p)
+{
+    struct fanout *f = &p->requests;
+    for (;;) {
+        const uint32_t granted = fanout_with(f, E_OK);
+        if (paxos_is_quorum(f->placement.config, granted) || (granted | fanout_pending(f)) != f->sent)
+            return false;
+        if (host_now() >= f->started + HEDGE_DELAY)
+            return true;
+        host_wait(&f->answered, f->started + HEDGE_DELAY);
+    }
+}
+
+/* Blocks. Returns whether a proposal needs another attempt. An accept that is held up is finished last. Other servers
+ * could otherwise use and purge a register of the batch before this one has seen its voters' marks. */
 static bool finish_attempt(struct proposal *batch, size_t count)
 {
     bool again = false;
     for (struct proposal *p = batch; p < batch + count; p++)
         if (p->phase == PHASE_PREPARE)
             p->err = finish_prepare(p);
+    for (struct proposal *p = batch; p < batch + count; p++)
+        if (count > 1 && p->phase == PHASE_ACCEPT && !is_held_up(p))
+            p->err = finish_accept(p);
     for (struct proposal *p = batch; p < batch + count; p++) {
         if (p->phase == PHASE_ACCEPT)
             p->err = finish_accept(p);
