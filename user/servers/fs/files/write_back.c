@@ -5,8 +5,9 @@
  * 2. The buffers follow the server's memory. All servers together buffer at most half of the space that accounts must
  *    leave free, so what an account was allowed to write still fits when it is committed.
  * 3. While a store is nearly full, a node buffers only as much as one file may.
- * 4. The admin role may fill a store, and then loses the batch that does not fit. So a batch is no larger than the
- *    space that accounts must leave free, and is as small as the buffers while a store is nearly full. */
+ * 4. The admin role may fill a store, and then loses the batch that does not fit. So a batch that exceeds what one
+ *    file may buffer is committed once it reaches the space that accounts must leave free, or at once while a store is
+ *    nearly full. */
 #include "files/accounts/reserve.h"
 #include "files/accounts/usage.h"
 #include "files/file.h"

@@ -161,7 +161,7 @@ static void end_phase(struct proposal *p)
     const uint32_t granted = fanout_with(f, E_OK),
                    rejected = fanout_with(f, E_CONFLICT) | fanout_with(f, E_STALE_FENCE);
     p->was_rejected = rejected != 0;
-    /* A store rejects an epoch without its disk. One that lags behind, or has failed before, may have none. */
+    /* A store can reject an epoch without a working disk. One that lags behind or has failed before may have none. */
     uint32_t doubtful = fanout_with(f, E_STALE_FENCE);
     if (f->header.epoch != p->fs->roster->epoch)
         doubtful &= fanout_suspects(f);
