@@ -9,6 +9,7 @@
 #define FILES      200u
 #define SMALL_NODE (38 * MIB) /* the server's memory on a node of 128 MiB */
 #define LARGE_NODE (300 * MIB)
+#define CHUNK_TIME (7 * NS_PER_MS) /* on a narrow link */
 #define ALICE      OWNER_ACCOUNT_FIRST
 #define BOB        (OWNER_ACCOUNT_FIRST + 1)
 
@@ -81,6 +82,24 @@ static void expect_shared_flushes(void)
     const uint64_t one = flushes_for(1, 32 * MIB, NS_PER_MS / 2);
     EXPECT(one <= 64);
     EXPECT(flushes_for(RANKS, 32 * MIB, NS_PER_MS / 2) <= 3 * one);
+}
+
+static uint64_t delay_of_narrow_link(uint32_t from, const struct envelope *envelope)
+{
+    static uint64_t free_at;
+    if (from != 1 || envelope->node != 2)
+        return 0;
+    free_at = larger(free_at, true_now()) + buffer_slice(envelope->body).bytes * CHUNK_TIME / CHUNK_BYTES;
+    return free_at - true_now();
+}
+
+/* A burst takes longer to arrive than a store lingers for one upload, and still shares one flush. */
+static void expect_shared_flushes_over_a_narrow_link(void)
+{
+    const uint64_t usual = flushes_for(1, 16 * MIB, NS_PER_MS / 2);
+    world.delay_of = delay_of_narrow_link;
+    EXPECT(flushes_for(1, 16 * MIB, NS_PER_MS / 2) <= usual + 2);
+    world.delay_of = NULL;
 }
 
 static void close_one(struct fs *fs, void *opener)
@@ -218,6 +237,7 @@ void scenario_many_writers(void)
     start_with_disks_of(1024 * MIB);
     expect_gathered_closes();
     expect_shared_flushes();
+    expect_shared_flushes_over_a_narrow_link();
 }
 
 void scenario_many_writers_on_a_small_node(void)

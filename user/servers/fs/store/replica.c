@@ -7,7 +7,9 @@
  *    after every member has verified all of its objects on all their replicas.
  * 4. Requests in the background have their own queue. A busy store takes one request in five from it.
  * 5. A change of a leased register is deferred (quorum/read_leases.c). Other requests pass it, except
- *    the later changes of its step, which are to share its flush. */
+ *    the later changes of its step, which are to share its flush.
+ * 6. A batch *lingers* for the rest of a burst of uploads (quorum/chunk.c). It holds any other reply for at most
+ *    LINGER_TIME. While it holds only those of uploads, each one renews that time, up to BURST_TIME. */
 #include "store/replica.h"
 #include "store/format2/discards.h"
 #include "store/free_space.h"
@@ -17,6 +19,7 @@
 
 #define BATCH_REQUESTS   64u
 #define LINGER_TIME      (NS_PER_S / 10)              /* for which a batch waits for a request that was announced */
+#define BURST_TIME       (2 * LINGER_TIME)            /* below HEDGE_DELAY, so that the store does not seem slow */
 #define BACKGROUND_MAX   32u                          /* requests that wait */
 #define FOREGROUND_RATIO 4u                           /* for each of the background */
 #define STEP_CALLS       (2ull * PAXOS_ACCEPTORS_MAX) /* between those of two adjacent changes, at most */
@@ -296,7 +299,9 @@ static uint32_t serve_batch(struct store *s, struct queue *queue, uint32_t most)
     struct drive *drive = s->drive;
     struct queue held = {0}, unmarked = {0};
     struct envelope *envelope;
-    uint64_t deadline = host_now() + LINGER_TIME;
+    const uint64_t began_at = host_now();
+    uint64_t deadline = began_at + LINGER_TIME;
+    bool holds_others = false;
     uint32_t count = 0;
     for (; count < most && !s->failed && queue->first; count++) {
         struct buffer *reply = NULL;
@@ -326,6 +331,9 @@ static uint32_t serve_batch(struct store *s, struct queue *queue, uint32_t most)
             queue_push(&held, envelope);
         else
             rpc_send(fs, envelope);
+        holds_others |= !lingers && (awaits_mark || s->urgent);
+        if (lingers && !holds_others)
+            deadline = smaller(host_now() + LINGER_TIME, began_at + BURST_TIME);
         while (lingers && !err && !drive->replica.inbox.first && host_now() < deadline)
             host_wait(&drive->replica.arrived, deadline);
     }
