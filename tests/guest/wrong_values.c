@@ -80,6 +80,17 @@ static int wait_for_date(long ahead_s, long step_s)
     return 0;
 }
 
+/* The test moves this process, and then sets the date a day ahead. */
+static int await_step(void)
+{
+    uint64_t count;
+    const int timer = timer_at(time(NULL) + 3600, 0), watcher = timer_at(time(NULL) + 1000000, TFD_TIMER_CANCEL_ON_SET);
+    dprintf(STDOUT_FILENO, "ready\n");
+    printf("%s ", read(timer, &count, sizeof count) == sizeof count && count == 1 ? "expired" : "failed");
+    puts(read(watcher, &count, sizeof count) < 0 && errno == ECANCELED ? "cancelled" : "failed");
+    return 0;
+}
+
 static volatile uint64_t handled;
 
 static void on_signal(int number, siginfo_t *info, void *context)
@@ -133,6 +144,8 @@ int main(int argc, char **argv)
 {
     if (argc == 4 && strcmp(argv[1], "date") == 0)
         return wait_for_date(strtol(argv[2], NULL, 10), strtol(argv[3], NULL, 10));
+    if (argc == 2 && strcmp(argv[1], "step") == 0)
+        return await_step();
     if (argc == 2 && strcmp(argv[1], "queue") == 0)
         return queue_values();
     if (argc == 3 && strcmp(argv[1], "overwritten") == 0)

@@ -91,6 +91,9 @@ enum saved_file_kind {
     SAVED_AS_INODE /* in /data */
 };
 
+/* The `mode` of a timer that was set to a date. Release 0.7 leaves it 0, and ignores it. */
+enum saved_timer_mode { SAVED_FOLLOWS_DATE = 1, SAVED_REPORTS_STEPS = 2, SAVED_HAS_STEP = 4 };
+
 struct saved_file {
     uint32_t kind, flags, user;
     uint32_t ends, had_writer; /* of a pipe: its open files */

@@ -274,6 +274,13 @@ def test_the_tests_of_libc_pass_while_they_are_moved():
         pass_while_moved(sh, "libc", ["test_libc"])
 
 
+def test_a_timer_that_was_set_to_a_date_follows_the_clock_after_a_move():
+    with booted("test_moves_date") as sh:
+        start(sh, "timer", "wrong_values step")
+        sh("date -s @$(($(date +%s) + 86400))", move_on(sh, "timer"))
+        assert finish(sh, "timer") == "ready\nexpired cancelled\n"
+
+
 def test_faults_on_two_cpus_race_with_moves():
     with booted("test_moves_races", smp="2") as sh:
         pass_while_moved(sh, "races", ['test_process "faults_race*"'])

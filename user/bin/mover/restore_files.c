@@ -423,6 +423,17 @@ static handle_t open_pipe(const struct saved_file *saved)
     return end;
 }
 
+static err_t arm_timer(handle_t timer, const struct saved_file *saved, uint64_t now)
+{
+    enum timer_action action = TIMER_SET_AFTER;
+    uint64_t time_ns = saved->deadline_ns - now;
+    if (saved->mode & SAVED_FOLLOWS_DATE) {
+        action = saved->mode & SAVED_REPORTS_STEPS ? TIMER_SET_AT_UNTIL_STEP : TIMER_SET_AT;
+        time_ns = saved->deadline_ns;
+    }
+    return file_timer(timer, DEADLINE_NEVER, action, time_ns, saved->interval_ns, NULL, NULL);
+}
+
 /* A timer has expired as often as it would have without the pause. */
 static handle_t open_counter(struct saved_file saved)
 {
@@ -436,9 +447,7 @@ static handle_t open_counter(struct saved_file saved)
         saved.deadline_ns = saved.interval_ns ? saved.deadline_ns + expiries * saved.interval_ns : DEADLINE_NEVER;
     }
     if (saved.deadline_ns != DEADLINE_NEVER)
-        must(file_timer(counter, DEADLINE_NEVER, TIMER_SET_AFTER, saved.deadline_ns - now, saved.interval_ns, NULL,
-                        NULL),
-             "restore a timer");
+        must(arm_timer(counter, &saved, now), "restore a timer");
     must(server_load(counter, SAVED_FILE, mover.task, &saved, sizeof saved, HANDLE_NONE, NULL, NULL),
          "restore a counter");
     return counter;

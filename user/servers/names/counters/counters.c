@@ -266,10 +266,13 @@ void counters_describe(const struct open_file *file, struct saved_file *saved)
     saved->count = counters_is_queue(file) ? queues_last_watch(file) : file->counter.count;
     saved->deadline_ns = file->counter.deadline_ns;
     saved->interval_ns = file->counter.interval_ns;
+    saved->mode = file->counter.follows_date * SAVED_FOLLOWS_DATE | file->counter.reports_steps * SAVED_REPORTS_STEPS |
+                  file->counter.has_step * SAVED_HAS_STEP;
 }
 
 void counters_load(struct open_file *file, const struct saved_file *saved)
 {
     ASSERT(file->kind == OPEN_COUNTER && !counters_is_queue(file));
     file->counter.count = saved->count;
+    file->counter.has_step |= (saved->mode & SAVED_HAS_STEP) != 0;
 }
