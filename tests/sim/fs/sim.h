@@ -147,7 +147,7 @@ void spawn(struct fs *fs, void (*task)(struct fs *)); /* as host_spawn, for a ta
 void end_tasks_of(const struct fs *fs);
 /* Its tasks and its monotonic clock stop, and messages to it wait. */
 void pause_node(uint32_t node, uint64_t duration);
-uint64_t *task_answered_at(void);                       /* when a majority last answered a read of the running task */
+uint64_t *task_answered_at(void);                       /* when a majority last answered the running task */
 uint64_t true_now(void);                                /* as host_now in a task of no node */
 void deliver(struct fs *fs, struct envelope *envelope); /* as rpc_receive, with the clock of that server */
 uint64_t below(uint64_t limit);

@@ -32,6 +32,7 @@ struct service {
 PROBE(probes_await);
 PROBE(register_read);
 PROBE(leases_take);
+PROBE(fanout_wait_quorum);
 
 static struct service services[CLUSTER_NODES_MAX + 1];
 static uint64_t impaired_at;        /* when any node was last lost, or had a bad link */
@@ -155,6 +156,15 @@ err_t probe_register_read(struct fs *fs, uint64_t id, struct value **value)
 {
     TRY(real_register_read(fs, id, value));
     *task_answered_at() = true_now();
+    return E_OK;
+}
+
+/* So has a majority that promises, even if a rival then outbids the call. */
+err_t probe_fanout_wait_quorum(struct fanout *f)
+{
+    TRY(real_fanout_wait_quorum(f));
+    if (f->header.op == RPC_PREPARE)
+        *task_answered_at() = true_now();
     return E_OK;
 }
 
