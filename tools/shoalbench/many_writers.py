@@ -32,6 +32,7 @@ def count_flushes(cluster: Cluster) -> Iterator[Row]:
     await_health(cluster)
     one, many = flushes_for(cluster, 1), flushes_for(cluster, RANKS)
     yield Row("Flushes on each replica for 32 MiB from one writer", one, "at most", 64, kind=Kind.TRAFFIC)
+    yield Row(f"Flushes on each replica for 32 MiB from {RANKS} writers", many, "at most", kind=Kind.TRAFFIC)
     yield Row(f"The same from {RANKS} writers, against one", many / one, "at most", 3, kind=Kind.TRAFFIC)
 
 
