@@ -33,7 +33,7 @@ def count_flushes(cluster: Cluster) -> Iterator[Row]:
     fleet.run(cluster, 1, "touch /data/first")
     await_health(cluster)
     rounds = [[flushes_for(cluster, ranks, f"/data/{ranks}-{number}") for ranks in (1, RANKS)] for number in range(ROUNDS)]
-    one, many = map(statistics.median, zip(*rounds))
+    one, many = (statistics.median(counts[column] for counts in rounds) for column in range(2))
     yield Row("Flushes on each replica for 32 MiB from one writer", one, "at most", 64, kind=Kind.TRAFFIC)
     yield Row(f"Flushes on each replica for 32 MiB from {RANKS} writers", many, "at most", kind=Kind.TRAFFIC)
     yield Row(f"The same from {RANKS} writers, against one", many / one, "at most", 3, kind=Kind.TRAFFIC)
