@@ -31,8 +31,11 @@ $(BUILD)/BOOTX64.EFI $(BUILD)/boot/odd_firmware.efi:
 	  -j .reloc --strip-all --target=efi-app-x86_64 --subsystem=10 $(BOOT_OUT)/$(@F).so $@
 	@$(PYTHON) tools/build/nx_compatible.py $@
 
-$(BUILD)/bios-notice.0: $(BOOT_OUT)/boot/network/bios_notice.o
-	@ld -Ttext=0x7c00 --oformat=binary $< -o $@
+# Only the code is kept. The assembler may add a note, which the linker puts megabytes away.
+$(BOOT_OUT)/bios-notice.elf: $(BOOT_OUT)/boot/network/bios_notice.o
+	@ld -Ttext=0x7c00 $< -o $@
+$(BUILD)/bios-notice.0: $(BOOT_OUT)/bios-notice.elf
+	@objcopy -j .text -O binary $< $@
 build product: $(BUILD)/bios-notice.0
 
 # Operators edit the copy, so a newer sample does not replace it.

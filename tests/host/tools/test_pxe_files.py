@@ -25,3 +25,10 @@ def test_a_damaged_file_is_refused_and_the_last_good_one_stays(tmp_path, name, d
     with pytest.raises(PxeError, match=name):
         boot_files.refresh()
     assert (tmp_path / "served" / name).read_bytes() == good
+
+
+@pytest.mark.gate
+def test_the_notice_for_a_legacy_bios_is_small_enough_to_boot():
+    """The PXE specification recommends at most 32 KiB."""
+    notice = (BUILD / "bios-notice.0").read_bytes()
+    assert len(notice) <= 32 << 10 and b"Switch the boot mode to UEFI" in notice
