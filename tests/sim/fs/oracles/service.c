@@ -159,7 +159,7 @@ err_t probe_register_read(struct fs *fs, uint64_t id, struct value **value)
     return E_OK;
 }
 
-/* So has a majority that promises, even if a rival then outbids the call. */
+/* A majority that promises has answered the call, even if a rival then outbids it. */
 err_t probe_fanout_wait_quorum(struct fanout *f)
 {
     TRY(real_fanout_wait_quorum(f));

@@ -8,8 +8,8 @@
  * 4. Requests in the background have their own queue. A busy store takes one request in five from it.
  * 5. A change of a leased register is deferred (quorum/read_leases.c). Other requests pass it, except
  *    the later changes of its step, which are to share its flush.
- * 6. A batch *lingers* for the rest of a burst of uploads (quorum/chunk.c). It holds any other reply for at most
- *    LINGER_TIME. While it holds only those of uploads, each one renews that time, up to BURST_TIME. */
+ * 6. A batch *lingers* for the rest of a burst of uploads (quorum/chunk.c). That delays any other reply by at most
+ *    LINGER_TIME. While the batch holds only replies to uploads, each upload renews that time, up to BURST_TIME. */
 #include "store/replica.h"
 #include "store/format2/discards.h"
 #include "store/free_space.h"

@@ -266,13 +266,20 @@ void counters_describe(const struct open_file *file, struct saved_file *saved)
     saved->count = counters_is_queue(file) ? queues_last_watch(file) : file->counter.count;
     saved->deadline_ns = file->counter.deadline_ns;
     saved->interval_ns = file->counter.interval_ns;
-    saved->mode = file->counter.follows_date * SAVED_FOLLOWS_DATE | file->counter.reports_steps * SAVED_REPORTS_STEPS |
-                  file->counter.has_step * SAVED_HAS_STEP;
+    saved->mode = 0;
+    if (file->counter.follows_date)
+        saved->mode |= SAVED_FOLLOWS_DATE;
+    if (file->counter.reports_steps)
+        saved->mode |= SAVED_REPORTS_STEPS;
+    if (file->counter.has_step)
+        saved->mode |= SAVED_HAS_STEP;
 }
 
+/* The counter is new, but a timer is already armed and may have expired since. */
 void counters_load(struct open_file *file, const struct saved_file *saved)
 {
     ASSERT(file->kind == OPEN_COUNTER && !counters_is_queue(file));
-    file->counter.count = saved->count;
-    file->counter.has_step |= (saved->mode & SAVED_HAS_STEP) != 0;
+    file->counter.count += saved->count;
+    if (saved->mode & SAVED_HAS_STEP)
+        file->counter.has_step = true;
 }
