@@ -67,14 +67,26 @@ static bool one_file(void)
     return open("size.file", O_RDONLY) >= 0;
 }
 
+/* The memory limit can refuse a call or kill the child, depending on which of its pages is the first too many. */
+static void await_report(pid_t child, const int done[2])
+{
+    int status;
+    MUST(!close(done[1]));
+    if (read(done[0], &(char){0}, 1) != 1) {
+        MUST(waitpid(child, &status, 0) == child && WIFSIGNALED(status));
+        errx(128 + WTERMSIG(status), "a child was killed");
+    }
+    MUST(!close(done[0]));
+}
+
 /* Each of the processes makes `each` things and keeps them. */
 static void gather(bool (*make)(void), int processes, long each)
 {
     volatile long *total = (long *)map(PAGE, MAP_SHARED, -1, 0), *error = total + 1;
     pid_t children[processes];
     int done[2], started = 0;
-    MUST(!pipe(done));
     while (started < processes && !*error) {
+        MUST(!pipe(done));
         MUST((children[started] = fork()) >= 0);
         if (!children[started++]) {
             for (long i = 0; i < each; i++) {
@@ -86,7 +98,7 @@ static void gather(bool (*make)(void), int processes, long each)
             MUST(write(done[1], "", 1) == 1);
             rest(NULL);
         }
-        MUST(read(done[0], &(char){0}, 1) == 1);
+        await_report(children[started - 1], done);
     }
     dprintf(STDOUT_FILENO, "%ld of %ld: %s\n", *total, processes * each, strerror(*error));
     sleep(hold_seconds);

@@ -125,9 +125,15 @@ def test_memory_comes_from_the_own_numa_node(sh, node, kind):
     assert own == node and mib[node] > 80 and mib[1 - node] < 16, mib
 
 
+def check_borrowing(sh, placed):
+    """What is free on NUMA node 1 depends on the CPUs that the servers ran on. Its last MiB go to the program's start."""
+    free = int(sh(f"{RUN} busybox grep MemFree /sys/devices/system/node/node1/meminfo").split()[-2]) // 1024
+    _, other, first = map(int, sh(f"{RUN} {placed} placement private 320").split())
+    assert first > free - 8 > 128 and other > 48 and first + other >= 319
+
+
 def test_a_full_numa_node_borrows_from_the_other(sh):
-    _, other, own = taken(sh, 5, "private", 320)
-    assert own > 200 and other > 48
+    check_borrowing(sh, "pin -c 5")
 
 
 @pytest.mark.parametrize(("policy", "expected"), [("--membind=1", [0, 96]), ("--preferred=1", [0, 96]),
@@ -143,8 +149,7 @@ def test_mbind_places_a_range(sh, kind):
 
 
 def test_a_full_bound_node_borrows_from_the_other(sh):
-    _, other, bound = map(int, sh(f"{RUN} numactl --cpunodebind=0 --membind=1 placement private 320").split())
-    assert bound > 200 and other > 48
+    check_borrowing(sh, "numactl --cpunodebind=0 --membind=1")
 
 
 def test_an_idle_core_goes_before_an_idle_sibling(sh):
