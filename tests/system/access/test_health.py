@@ -10,6 +10,7 @@ from access_clients import HANG_S, TOP, Api, ok, promtool, run, shell
 from clusters import booted
 
 RULES = TOP / "docs/operations/alerts.yml"
+ONLY_WITH_A_BOND = {"shoal_bond_links_up"}  # test_bonds.py looks for these
 
 
 @pytest.fixture(scope="module")
@@ -25,7 +26,8 @@ def firing(api, folder):
     series = [{"series": sample.name + "{" + ",".join(f'{key}="{value}"' for key, value in sample.labels.items()) + "}",
                "values": f"{sample.value:f}+0x10"}
               for family in text_string_to_metric_families(api("GET", "/metrics")) for sample in family.samples]
-    assert set(re.findall(r"shoal_\w+", RULES.read_text())) <= {row["series"].partition("{")[0] for row in series}
+    absent = set(re.findall(r"shoal_\w+", RULES.read_text())) - {row["series"].partition("{")[0] for row in series}
+    assert absent == ONLY_WITH_A_BOND
     nothing_fires = {"expr": 'ALERTS{alertstate="firing",alertname!="ShoalClockOffset"}', "eval_time": "9m", "exp_samples": []}
     (folder / "test.yml").write_text(yaml.safe_dump(
         {"rule_files": [str(RULES)], "tests": [{"interval": "1m", "input_series": series, "promql_expr_test": [nothing_fires]}]}))
