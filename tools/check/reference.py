@@ -113,7 +113,8 @@ def slurm_options(top: Path) -> str:
 
 GENERATORS: dict[str, Callable[..., str]] = {
     generate.__name__: generate for generate in (commands, keys, reasons, linux_calls, slurm_options)}
-GENERATORS |= {"figures": manual.table, "highlights": manual.selection, "goals": manual.goals}
+GENERATORS |= {"figures": manual.table, "highlights": manual.selection, "goals": manual.goals,
+               "hosts": manual.other_hosts}
 
 
 def outdated(top: Path) -> dict[Path, str]:

@@ -1,4 +1,5 @@
 """The committed figures, from which the manual's tables are generated and the guards follow."""
+import functools
 import json
 import tomllib
 from pathlib import Path
@@ -12,6 +13,11 @@ HEADER = """# A run with RECORD=1 replaces its parts here, and `make format` gen
 # Only the parts named `by-hand` are edited, and parts that no longer exist are deleted.
 # To change a goal, edit the part's code and record it again.
 """
+OTHER_HOSTS = "tools/shoalbench/other_hosts.toml"
+OTHER_HEADER = """# When a part is recorded on another kind of host, its earlier times against Linux move here.
+# The manual shows the worse ratio. Delete a section that the code has outdated, if that host is no longer available.
+"""
+ON = " on "  # between a part and its host, in the names of that file
 
 
 class Record(NamedTuple):
@@ -63,6 +69,42 @@ def store(path: Path, records: dict[str, Record], header: str = "") -> None:
     draft.replace(path)
 
 
+def read_other_hosts(top: Path) -> dict[str, Record]:
+    """By `SUITE/PART on HOST`."""
+    return load(top / OTHER_HOSTS)
+
+
+def keep_other_host(top: Path, name: str, earlier: Record, host: str) -> None:
+    """Each host has only its latest record of a part, in one of the two files."""
+    others = read_other_hosts(top)
+    others.pop(name + ON + host, None)
+    if timed := [row for row in earlier.rows if row.is_timed() and row.ratio()]:
+        others[name + ON + earlier.host] = earlier._replace(rows=timed)
+    store(top / OTHER_HOSTS, others, OTHER_HEADER)
+
+
 def update(top: Path, name: str, record: Record) -> None:
     """Replaces or adds one part."""
-    store(top / FILE, read(top) | {name: record}, HEADER)
+    records = read(top)
+    if name in records and records[name].host != record.host:
+        keep_other_host(top, name, records[name], record.host)
+    store(top / FILE, records | {name: record}, HEADER)
+
+
+def worse_of(row: Row, other: Row) -> Row:
+    """The goal stays that of `row`."""
+    ratio, other_ratio = row.ratio(), other.ratio()
+    if other.name == row.name and ratio and other_ratio and row.is_better(ratio, other_ratio):
+        return row._replace(value=other.value, linux=other.linux)
+    return row
+
+
+def read_worst(top: Path) -> dict[str, Record]:
+    """As `read`, but each time comes from the host on which it compares worst with Linux's."""
+    records = read(top)
+    for key, other in read_other_hosts(top).items():
+        name = key.partition(ON)[0]
+        if name in records and records[name].workload == other.workload:
+            rows = [functools.reduce(worse_of, other.rows, row) for row in records[name].rows]
+            records[name] = records[name]._replace(rows=rows)
+    return records

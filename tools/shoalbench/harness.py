@@ -58,7 +58,7 @@ def host() -> str:
 def origin() -> str:
     """Completes the sentence "These figures are from"."""
     source = f"commit {output('git', 'rev-parse', '--short=8', 'HEAD')}"
-    if output("git", "status", "--porcelain", "--", ".", f":!{figures.FILE}", ":!*.md"):
+    if output("git", "status", "--porcelain", "--", ".", f":!{figures.FILE}", f":!{figures.OTHER_HOSTS}", ":!*.md"):
         source += " with uncommitted changes"
     arguments = f" (`{shlex.join(sys.argv[1:])}`)" if sys.argv[1:] else ""
     return f"{source}, measured on {datetime.date.today()} with {host()}{arguments}"

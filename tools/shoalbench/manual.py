@@ -37,6 +37,12 @@ def select(records: dict[str, Record], wanted: tuple[str, ...]) -> dict[str, Rec
     return {name: record for prefix in wanted for name, record in records.items() if prefix in (name, name.partition("/")[0])}
 
 
+def other_hosts(top: Path) -> str:
+    return "\n".join(f"`{name.partition(figures.ON)[0]}`, from {record.origin}:\n\n" +
+                     markdown([["", *row.cells("", MISSED)] for row in record.rows])
+                     for name, record in figures.read_other_hosts(top).items())
+
+
 def table(top: Path, *wanted: str) -> str:
     records = select(figures.read(top), wanted)
     if not records:
@@ -71,10 +77,10 @@ def summary_cells(row: Row) -> list[str]:
 
 
 def selection(top: Path, name: str) -> str:
-    return markdown([["", *summary_cells(row)] for row in highlights.rows(figures.read(top), name)])
+    return markdown([["", *summary_cells(row)] for row in highlights.rows(figures.read_worst(top), name)])
 
 
 def goals(top: Path) -> str:
-    judged = [row for record in figures.read(top).values() for row in record.rows
+    judged = [row for record in figures.read_worst(top).values() for row in record.rows
               if row.target is not None and row.bounded() is not None]
     return f"The recorded figures have {len(judged)} goals, and miss {sum(row.missed() for row in judged)} of them.\n"

@@ -126,4 +126,4 @@ PLOTS = {plot.__name__: plot for plot in (speed, instructions, cores, leader)}
 
 
 def draw(top: Path, name: str) -> str:
-    return PLOTS[name](figures.read(top))
+    return PLOTS[name](figures.read_worst(top))

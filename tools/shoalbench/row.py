@@ -53,8 +53,11 @@ class Row(NamedTuple):
         """Linux's time cancels the speed of the host. Linux's count would only add noise."""
         return self.kind == Kind.TIME and self.relation.startswith("ratio ")
 
+    def is_timed(self) -> bool:
+        return self.kind in (Kind.STEADY, Kind.TIME, Kind.ERRATIC)
+
     def depends_on_host(self) -> bool:
-        return self.kind in (Kind.STEADY, Kind.TIME, Kind.ERRATIC) and not self.guards_ratio()
+        return self.is_timed() and not self.guards_ratio()
 
     def guarded(self) -> float | None:
         return self.ratio() if self.guards_ratio() else self.value

@@ -317,3 +317,18 @@ def test_only_an_unfinished_recording_is_resumed(tmp_path, suites, succeeds):
     done = subprocess.run(["make", "-s", "bench-record", f"BUILD={tmp_path}", f"MAKE={suites}"], cwd=TOP,
                           env={"PATH": os.environ["PATH"]}, check=False)
     assert (done.returncode == 0, ledger.exists()) == (succeeds, not succeeds)
+
+
+def test_the_manual_shows_the_worse_of_two_hosts(top):
+    def record(host, time, rate):
+        given(top, Row("time", time, "ratio at most", 1, 10, Kind.TIME), Row("rate", rate, "ratio at least", 1, 10, Kind.TIME),
+              Row("count", time, linux=10), host=host)
+        return [row.value for row in figures.read_worst(top)["suite/a"].rows]
+
+    assert record("slow", 20, 30) == [20, 30, 20]
+    assert record("fast", 5, 15) == [20, 15, 5]
+    assert record("fast", 4, 40) == [20, 30, 4]
+    assert [row.value for row in recorded(top)] == [4, 40, 4]
+    assert "miss 1 of" in manual.goals(top) and "| time | 20 | 10 | 2 |" in manual.other_hosts(top)
+    assert record("slow", 3, 50) == [4, 40, 3]
+    assert list(figures.read_other_hosts(top)) == ["suite/a on fast"]
