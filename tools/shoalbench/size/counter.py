@@ -45,6 +45,7 @@ class Cost(NamedTuple):
     shared: dict[str, Use]  # empty on Linux
     hottest: dict[str, float]  # the share of each function, when profiling
     switches: float  # of the address space, for each operation; not counted on Linux
+    operations: int = 1  # in the measure
 
     def busiest(self) -> str:
         return max(self.shared, key=lambda name: self.shared[name].held)
@@ -142,7 +143,7 @@ def hottest(record: dict[str, Any]) -> dict[str, float]:
 def cost_of(record: dict[str, Any], operations: int) -> Cost:
     shared = {name: Use(held / operations, longest, *(count / operations for count in counts))
               for name, (held, longest, *counts) in zip(SHARED, record["shared"])}
-    return Cost(record["all"] / operations, shared, hottest(record), record["switches"] / operations)
+    return Cost(record["all"] / operations, shared, hottest(record), record["switches"] / operations, operations)
 
 
 class Counter:

@@ -18,6 +18,7 @@ if TYPE_CHECKING:
 PYTHON = "Python with numpy"
 FILE_CORES, OTHER_CORES = 64, 16
 NODE_CPUS = 128  # beyond these, a single interrupt would decide the figure
+TIMER_ACQUISITIONS = 20  # of the kernel lock, by the node's timers, which fall into a short measure or miss it
 OTHERS = (PYTHON, "starting a process", "round trip over loopback", "a source file", "one of 128")
 COMPILER = (*images.SHELL, "gcc", "libc6-dev", "make")
 RATIOS_TO_LINUX = {PYTHON: 1, "reading a small file in /data": 1}
@@ -45,7 +46,8 @@ def rows_of(shoal: dict[str, Cost], linux: dict[str, float], server: str = "fsd"
         cores = OTHER_CORES if name.startswith(OTHERS) else FILE_CORES
         rows += [counted._replace(relation="ratio at most", target=RATIOS_TO_LINUX[name]) if name in RATIOS_TO_LINUX else counted,
                  Row(f"{title}: serial time, ns", cost.serial_ns(), kind=kind, slack=50),
-                 Row(f"{title}: exclusive acquisitions", cost.exclusive_acquisitions(), kind=kind, slack=0.2),
+                 Row(f"{title}: exclusive acquisitions", cost.exclusive_acquisitions(), kind=kind,
+                     slack=max(0.2, TIMER_ACQUISITIONS / cost.operations)),
                  Row(f"{title}: cores", min(cost.cores(), NODE_CPUS), "at least", cores, kind=kind)]
         if name.startswith(f"{PYTHON} in"):
             rows.append(Row(f"{title}: messages to the server", cost.shared[server].turns, kind=kind))
