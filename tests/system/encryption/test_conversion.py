@@ -90,6 +90,25 @@ def test_a_data_disk_rejoins_before_the_next_one_leaves(start, tmp_path):
     check_markers(cluster, 2)
 
 
+def test_a_disk_with_two_paths_is_converted_once(start, tmp_path):
+    first = [word.replace("cache=", "file.locking=off,cache=") for word in attach(tmp_path, "shared", 64 << 20)]
+    second = [word.replace("id=shared", "id=again").replace("drive=shared", "drive=again") for word in first]
+    cluster = start(nodes=3, disk_size=64 << 20, node_settings={"2": {"extra": first + second}})
+    cluster.wait_quorum((1, 2, 3), HANG_S)
+    store_markers(cluster)
+    run(cluster, 2, "disk init --yes disk1")
+    wait_whole(cluster, stores=4)
+    cluster.restart(2)
+    wait_whole(cluster, stores=4)
+    said = run(cluster, 1, "nodes encrypt 2", limit=CONVERSION_S)
+    assert re.findall(r"node 2: (disk\d) is encrypted", said) == ["disk1", "disk0"]
+    wait_whole(cluster, stores=4)
+    assert "No disk is in the clear." in run(cluster, 1, "nodes encrypt 2")
+    assert "name that one" in cluster.exec(2, "disk erase --yes disk2", limit=HANG_S).text
+    run(cluster, 1, "cp /data/file /data/copy && fs check")
+    assert markers_in((tmp_path / "shared").read_bytes()) == []
+
+
 def test_a_disk_that_cannot_be_converted_is_named(start, tmp_path):
     cluster = start(nodes=1, conf=[*ENCRYPTED, (0, "disk = serial:shoal-log")],
                     node_settings={"1": {"extra": attach(tmp_path, "unused", 64 << 20)}}, power=False)

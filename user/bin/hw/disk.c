@@ -319,6 +319,10 @@ static int check_erasable(const struct disk_row *row, bool force)
     const struct text name = name_of(row);
     if (row->content == DISK_UNREADABLE)
         return fail("cannot erase %s: it cannot be read", name.bytes);
+    const struct disk_row *duplicate = duplicate_with_data(row);
+    if (state_of(row) == PARTITION_NONE && duplicate)
+        return fail("cannot erase %s: it has the serial number of %s; if both are paths to one disk, name that one",
+                    name.bytes, name_of(duplicate).bytes);
     if (state_of(row) == PARTITION_NONE || control_encryption_is_exposed(&encryption[row - rows]))
         return fail("cannot erase %s: it is not encrypted, so it has no key to destroy", name.bytes);
     if (force || !has_users(row))

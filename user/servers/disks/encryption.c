@@ -190,6 +190,9 @@ static uint64_t fingerprint_of(const struct partition *p)
 static struct disk_encryption row_of(const struct disk *disk)
 {
     struct disk_encryption row = {.is_selected = disk_is_selected(disk), .is_wanted = selection_encrypts()};
+    strcpy(row.serial, disk->serial);
+    if (disk->first_path) /* that row tells about the disk */
+        return row;
     const bool is_silent = !disk->present && inventory.incomplete;
     if (is_silent || (disk->present && disk->volume.medium.bytes && disk->volume.content == DISK_UNREADABLE))
         row.faults |= DISK_FAULT_UNREADABLE;
@@ -205,7 +208,6 @@ static struct disk_encryption row_of(const struct disk *disk)
         if (p->state == PARTITION_ENCRYPTED && !p->is_current)
             row.faults |= DISK_FAULT_HEADER;
     }
-    strcpy(row.serial, disk->serial);
     return row;
 }
 

@@ -10,7 +10,7 @@
 #define SIGNATURE              0x5452415020494645ull /* "EFI PART" */
 #define ATTRIBUTE_DATA_PENDING (1ull << 48)          /* bits 48 to 63 belong to the partition type */
 
-enum { REVISION = 0x10000, HEADER_BYTES = 92, GUID_BYTES = 16 };
+enum { REVISION = 0x10000, HEADER_BYTES = 92 };
 enum { MBR_ENTRY = 446, MBR_TYPE = 450, MBR_SECTORS = 458, MBR_SIGNATURE = 510, TYPE_PROTECTIVE = 0xee };
 
 struct header {
@@ -124,6 +124,7 @@ static err_t read_table(const struct medium *m, uint64_t lba, struct gpt *gpt)
     struct header h;
     TRY(read_entries(m, lba, &h));
     decode_entries(m, &h, gpt);
+    memcpy(gpt->guid, h.guid, GUID_BYTES);
     return E_OK;
 }
 

@@ -5,6 +5,7 @@
 #include "medium.h"
 
 #define GPT_ENTRIES_BYTES 16384u
+#define GUID_BYTES        16u
 
 struct extent {
     uint64_t offset, bytes;
@@ -12,6 +13,7 @@ struct extent {
 
 struct gpt {
     struct extent partitions[DISK_ROLES]; /* the first of each type; 0 bytes: none */
+    uint8_t guid[GUID_BYTES];             /* of the disk, as it was read */
     bool is_encrypted[DISK_ROLES];
     bool has_others;   /* partitions that are not Shoal's, such as one to boot from */
     bool data_pending; /* the log partition is the only one, and the rest of the disk is still to be checked */

@@ -1,6 +1,8 @@
 /* Asks the supervisor for the block drivers, and each driver for its disks. */
 #include "inventory.h"
 
+#include "paths.h"
+
 #include <base/try.h>
 #include <idl/block.h>
 #include <idl/supervisor.h>
@@ -91,6 +93,12 @@ static void postpone_probes(void)
             d->probe_after = os_deadline_ms((uint64_t)PROBE_MS << d->stalls);
 }
 
+void inventory_probe(struct disk *disk)
+{
+    if (!disk->stalls && disk->volume.medium.block)
+        probe(disk);
+}
+
 void inventory_await(struct disk *disk)
 {
     disk->probe_after = disk->stalls = 0;
@@ -102,14 +110,20 @@ static err_t record(const struct disk *found)
     struct disk *disk = entry_for(found);
     if (!disk)
         return E_FULL;
-    const uint32_t stalls = strcmp(disk->serial, found->serial) == 0 ? disk->stalls : 0;
+    const bool is_same = strcmp(disk->serial, found->serial) == 0;
+    const uint32_t stalls = is_same ? disk->stalls : 0;
     const bool is_due = stalls ? os_clock(CLOCK_ID_MONOTONIC_NS) >= disk->probe_after : !is_current(&disk->volume);
     if (is_due) {
         struct medium *m = &disk->volume.medium;
         if (m->block)
             os_handle_close(m->block);
-        *disk = *found;
-        disk->stalls = stalls;
+        struct disk renewed = *found;
+        if (is_same) {
+            renewed.stalls = stalls;
+            renewed.first_path = disk->first_path;
+            memcpy(renewed.guid, disk->guid, GUID_BYTES);
+        }
+        *disk = renewed;
         if (open_range(disk, (struct extent){0, m->bytes}, &m->block) == E_OK)
             probe(disk);
     }
@@ -168,6 +182,7 @@ void inventory_refresh(void)
             inventory.incomplete = true;
         }
     }
+    paths_update();
     /* Neither a spare disk nor one in the same bay may get a second log meanwhile. */
     log_is_missing = (log_is_missing || had_log) && !has_log_disk();
     inventory.incomplete |= log_is_missing;

@@ -5,8 +5,11 @@
 
 #define DISKS_MAX NODE_DISKS_MAX
 
+/* One path to a disk. */
 struct disk {
     struct volume volume;
+    struct disk *first_path;  /* see paths.h; NULL: this is the first */
+    uint8_t guid[GUID_BYTES]; /* from the last time that the disk could be read; zeros: it had no Shoal partition */
     uint32_t unit, read_only;
     bool present;
     uint32_t stalls; /* probes in a row that got no answer */
@@ -29,6 +32,9 @@ extern struct inventory inventory;
 /* Waits for the drivers, and probes each disk that is new, was unreadable, or has a restarted driver. A stalled disk
  * counts as unreadable. It is probed ever more rarely, since that delays the others and may reset their controller. */
 void inventory_refresh(void);
+
+/* Reads the disk anew, unless it is stalled. Its partitions lose their keys and the progress of their work. */
+void inventory_probe(struct disk *disk);
 
 /* Probes a stalled disk now, for as long as that takes. */
 void inventory_await(struct disk *disk);

@@ -339,13 +339,15 @@ static err_t initialise(struct disk *disk, bool adds)
     return volume_erase(&disk->volume, !has_log && !adds, selection_encrypts());
 }
 
-/* NULL: there is no such disk any more. */
+/* Its first path. NULL: there is no such disk any more. */
 static struct disk *find_named(uint32_t index, const char *serial)
 {
     inventory_refresh();
     update_and_schedule();
     struct disk *disk = index < inventory.count ? &inventory.disks[index] : NULL;
-    return disk && disk->present && strcmp(disk->serial, serial) == 0 ? disk : NULL;
+    if (!disk || !disk->present || strcmp(disk->serial, serial) != 0)
+        return NULL;
+    return disk->first_path ? disk->first_path : disk;
 }
 
 static err_t initialise_named(uint32_t index, const char *serial, bool adds)

@@ -29,7 +29,7 @@ bool selection_encrypts(void)
 
 bool disk_is_selected(const struct disk *disk)
 {
-    if (!disk->present || disk->read_only)
+    if (!disk->present || disk->read_only || disk->first_path)
         return false;
     if (selection_serial())
         return strcmp(disk->serial, selection_serial()) == 0;
