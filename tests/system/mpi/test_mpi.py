@@ -77,7 +77,8 @@ def test_the_ranks_of_a_job_hold_no_keys_and_fail_without_their_agent(cluster):
     assert "mpi" not in cluster.exec(1, "keys .shoal-user/", HANG_S).text
     agents = re.findall(r"(?m)^ *(\d+\.\d+) .*step-agent", cluster.exec(1, "ps", HANG_S).text)
     assert len(agents) == 3 and cluster.exec(1, f"kill -9 {agents[1]}; job wait waiting", HANG_S).status
-    assert "node 2: step-agent: killed by signal 9" in cluster.exec(1, "job logs waiting", HANG_S).text
+    said = cluster.exec(1, "job logs waiting", HANG_S).text
+    assert f"node {agents[1].partition('.')[0]}: step-agent: killed by signal 9" in said
     assert_all_ended(cluster)
 
 
