@@ -89,7 +89,10 @@ def test_an_obstacle_on_one_node_keeps_all_members_running(sh):
 def test_a_foreign_write_loses_the_attempt_and_leaves_the_files(sh):
     run = start(sh, 2, "--checkpoint 1h")
     run.suspend()
+    size = f"wc -c < {run.folder}/trace.1"
+    saved = int(sh(size))
     run.resume()
+    run.until(lambda: int(sh(size)) > saved, "an append of member 1 has reached /data, and so outlasts its node")
     sh(f"echo other >> {run.folder}/trace.1")
     lines = run.lines()
     with without(sh, run.victim()):
