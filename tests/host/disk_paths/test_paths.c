@@ -87,11 +87,21 @@ static void test_a_path_that_takes_over_reads_the_disk_anew_and_stays(void)
     CHECK(paths[0].first_path == &paths[1] && !paths[1].first_path);
 }
 
+static void test_a_read_only_path_is_never_the_first(void)
+{
+    boot_partitioned();
+    paths[0].read_only = true;
+    paths[1].first_path = NULL;
+    paths_update();
+    CHECK(paths[0].first_path == &paths[1] && !paths[1].first_path);
+}
+
 int main(void)
 {
     RUN(test_a_namespace_is_no_second_path);
     RUN(test_the_path_that_partitions_a_disk_is_the_first);
     RUN(test_the_first_path_keeps_its_progress);
     RUN(test_a_path_that_takes_over_reads_the_disk_anew_and_stays);
+    RUN(test_a_read_only_path_is_never_the_first);
     return 0;
 }

@@ -12,7 +12,7 @@ static bool is_shoals(const struct disk *disk)
 
 static bool may_lead(const struct disk *first, const struct disk *other)
 {
-    return first != other && is_shoals(first) && !first->first_path && first->serial[0] &&
+    return first != other && is_shoals(first) && !first->read_only && !first->first_path && first->serial[0] &&
            strcmp(first->serial, other->serial) == 0;
 }
 

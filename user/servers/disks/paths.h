@@ -4,7 +4,8 @@
  *    partition. The serial number alone does not suffice, since the namespaces of an NVMe drive share it.
  * 2. Only the first path is used. What another path has read is outdated by any change of the disk, and work that
  *    followed from it, such as a wipe, would destroy what was written since.
- * 3. If the first path is gone or unreadable, another one reads the disk anew and takes its place for good. */
+ * 3. If the first path is gone, unreadable or read-only, another one reads the disk anew and takes its place for good.
+ */
 #pragma once
 
 /* After a refresh of the inventory: sets `first_path` and `guid` of each disk. */
