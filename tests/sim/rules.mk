@@ -9,7 +9,7 @@ SIM_SOURCES := $(wildcard tests/sim/*.c $(patsubst %,lib/%/src/*.c,raft tables l
   $(addprefix user/servers/logstore/,superblock.c groups.c scan.c snapshot.c adopt.c serve.c) \
   $(addprefix lib/base/,crc32c.c logformat.c ring.c format.c sha256.c shares.c) tools/linear/linear.c
 SIM_OBJECTS := $(SIM_SOURCES:%.c=$(BUILD)/sim/%.o)
-SIM_CFLAGS = $(STANDARD) -O2 -g -fno-omit-frame-pointer $(WARN) -Iabi/include $(patsubst %,-I%,$(wildcard lib/*/include)) \
+SIM_CFLAGS = $(STANDARD) -O2 $(TEST_DEBUG_INFO) -fno-omit-frame-pointer $(WARN) -Iabi/include $(patsubst %,-I%,$(wildcard lib/*/include)) \
   -Iuser/servers/logstore -Itools/linear -Ilib/node -isystem $(THIRD)/bearssl/src/inc
 # The calls that the simulator intercepts: tests/sim/wrap.h.
 SIM_LDFLAGS = -fuse-ld=lld $(shell sed -n 's/^PROBE(\(.*\));/-Wl,--wrap=\1/p' tests/sim/*.c)

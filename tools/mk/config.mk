@@ -42,9 +42,12 @@ USER_CFLAGS = --target=x86_64-unknown-none-elf $(STANDARD) -nostdlibinc -O2 -g -
   -fno-stack-protector -fno-asynchronous-unwind-tables -fno-strict-aliasing -fno-common -fno-omit-frame-pointer \
   -ffunction-sections -fdata-sections -D__shoal__=1
 
+# Host tests and simulators only report places, and compile faster without a description of their variables. For gdb, write -g.
+TEST_DEBUG_INFO := -gline-tables-only
+
 # Tests on the host: the same sources, sanitizers on. At a fixed address: where the host spreads addresses over 32 bits,
 # one position-independent program in four would land in the sanitizer's own heap and crash before main().
-HOST_CFLAGS = $(STANDARD) -O1 -g -fsanitize=address,undefined -fno-sanitize-recover=all -fno-omit-frame-pointer \
+HOST_CFLAGS = $(STANDARD) -O1 $(TEST_DEBUG_INFO) -fsanitize=address,undefined -fno-sanitize-recover=all -fno-omit-frame-pointer \
   -fno-pie -no-pie -Wno-unused-command-line-argument $(WARN)
 
 NODE_SOURCES := $(wildcard lib/node/*.c lib/node/*/*.c)

@@ -58,7 +58,7 @@ $(FUZZ_HTTP_OBJECTS) $(FUZZ_SFTP_OBJECTS): FUZZ_CFLAGS += -D_GNU_SOURCE -include
 $(FUZZ_HTTP_OBJECTS) $(FUZZ_SFTP_OBJECTS): | $(ACCESS_NEEDS)
 $(FUZZ)/third/%.o: $(ACCESS_NEEDS) tests/host/fuzz/rules.mk
 	@$(MAKE_FOLDER)
-	@$(COMPILE) -O1 $(UNOPTIMISED) -g -w -fno-pie -ffunction-sections -fsanitize=address,fuzzer-no-link -D_GNU_SOURCE $(ACCESS_INCLUDE) \
+	@$(COMPILE) -O1 $(UNOPTIMISED) $(TEST_DEBUG_INFO) -w -fno-pie -ffunction-sections -fsanitize=address,fuzzer-no-link -D_GNU_SOURCE $(ACCESS_INCLUDE) \
 	  -c $(THIRD)/$*.c -o $@
 $(FUZZ)/fuzz_http: $(FUZZ_HTTP_OBJECTS) $(PARSERS_SANITIZED)
 $(FUZZ)/fuzz_http: FUZZ_LIBRARIES = -Wl,--gc-sections \
@@ -87,7 +87,7 @@ $(FUZZ)/fuzz_scsi: $(FUZZ)/obj/drivers/lib/block_identity.o
 $(FUZZ)/fuzz_zone: $(FUZZ)/obj/tests/host/fuzz/file.o $(patsubst %,$(FUZZ)/musl/%.o,__tz __month_to_secs __year_to_secs)
 $(FUZZ)/musl/%.o: $(MUSL_TREE).stamp tests/host/fuzz/musl_zone.h
 	@$(MAKE_FOLDER)
-	@$(COMPILE) -O1 $(UNOPTIMISED) -g -w -fno-pie -fwrapv -fsanitize=address,fuzzer-no-link -include tests/host/fuzz/musl_zone.h \
+	@$(COMPILE) -O1 $(UNOPTIMISED) $(TEST_DEBUG_INFO) -w -fno-pie -fwrapv -fsanitize=address,fuzzer-no-link -include tests/host/fuzz/musl_zone.h \
 	  -iquote $(MUSL_TREE)/internal -c $(MUSL_TREE)/time/$*.c -o $@
 $(FUZZ_PARTS): FUZZ_LIBRARIES := -Wl,--gc-sections
 # tests/host/nfs builds libnfs.

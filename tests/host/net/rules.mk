@@ -5,7 +5,7 @@ NET_HOST_LDFLAGS := -Wl,--wrap=os_call,--wrap=os_serve,--wrap=heap_allocate,--wr
 NET_HOST_OWN := $(patsubst %.c,$(NET_HOST)/%.o,$(filter-out net/port/clock.c,$(NET_SOURCES)))
 NET_HOST_LWIP := $(patsubst %.c,$(NET_HOST)/%.o,$(LWIP_SOURCES))
 NET_HOST_REST := $(patsubst %.c,$(NET_HOST)/%.o,$(addprefix tests/host/net/,clock.c machine.c nic.c path.c process.c) \
-  $(addprefix user/libos/,hosts.c ring_server.c serve.c setting.c shares.c stub.c sync.c watch.c) $(addprefix lib/base/,crc32c.c drbg.c format.c ring.c sha256.c shares.c) \
+  $(addprefix user/libos/,hosts.c ring_server.c serve.c setting.c shares.c stub.c sync.c watch.c) \
   $(filter $(foreach name,net socket file capture ring_end,$(GEN)/idl/$(name)_%),$(IDL_SOURCES)))
 NET_HOST_OBJECTS := $(NET_HOST_OWN) $(NET_HOST_LWIP) $(NET_HOST_REST)
 
@@ -16,7 +16,7 @@ $(NET_HOST_OBJECTS): $(NET_HOST)/%.o: %.c tests/host/net/rules.mk | $(IDL_STAMP)
 	@$(COMPILE) $(HOST_CFLAGS) $(UNOPTIMISED) -fno-strict-aliasing -Iabi/include -Itests/host/include $(NET_HOST_FLAGS) $(NET_HOST_OPTIONS) -c $< -o $@
 $(NET_HOST_OWN) $(NET_HOST_LWIP): $(LWIP_HEADERS)
 -include $(NET_HOST_OBJECTS:.o=.d)
-$(NET_HOST).a: $(NET_HOST_OBJECTS) $(FAKE_KERNEL:%.c=$(SANITIZED)/%.o)
+$(NET_HOST).a: $(NET_HOST_OBJECTS) $(FAKE_KERNEL:%.c=$(SANITIZED)/%.o) $(patsubst %,$(SANITIZED)/lib/base/%.o,crc32c drbg format ring sha256 shares)
 	@rm -f $@; ar rcs $@ $^
 
 HOST_FLAGS_net := $(NET_HOST_FLAGS) -iquote net/server -idirafter net/port/include -isystem $(LWIP)/src/include
