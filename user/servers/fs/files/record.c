@@ -401,7 +401,7 @@ static err_t write_transaction(struct fs *fs, struct slice writes, struct condit
     err_t err = first_error(swaps, count);
     if (!err) /* after an intent's conflict, a reader may have deleted the record, whose swap then has no known outcome
                */
-        err = swaps[count].err;
+        err = first_error(&swaps[count], 1);
     for (size_t i = 0; i <= count; i++) {
         written[i] = swaps[i].result;
         array_free(&payloads[i]);
@@ -436,10 +436,31 @@ static err_t replace_intents(struct fs *fs, struct value *const *intents, size_t
     return err;
 }
 
+/* For a transaction whose record is gone. By rule 3, an intent that is still in place was aborted. Otherwise the value
+ * that has replaced it tells the outcome, until it is replaced itself. A purge begins the versions anew. */
+static enum state outcome_in_register(struct fs *fs, const struct value *intent)
+{
+    const struct slice before = outcome_of_intent(intent, false), after = outcome_of_intent(intent, true);
+    struct value *now;
+    if (register_read(fs, intent->id, &now) != E_OK)
+        return PENDING;
+    enum state state = PENDING;
+    if (transaction_of(now) == transaction_of(intent)) {
+        state = DELETED;
+    } else if (now->history.version == intent->history.version + 1 && before.bytes && after.bytes) {
+        const bool is_before = slices_equal(now->stored, before), is_after = slices_equal(now->stored, after);
+        if (is_before != is_after)
+            state = is_after ? COMMITTED : DELETED;
+    }
+    value_drop(now);
+    return state;
+}
+
 /* What becomes of a transaction whose swaps have given `err`. PENDING: that is not known. A swap that found a disk full
  * may still take effect, unlike one that conflicted, and an undecided one may have. So the server tries to delete the
  * record in any state before the commit. A reader may have done so already, or may have committed it by rule 6. */
-static enum state force_outcome(struct fs *fs, const struct value *record, err_t err)
+static enum state force_outcome(struct fs *fs, const struct value *record, struct value *const *intents, size_t count,
+                                err_t err)
 {
     struct value *now;
     if (!err)
@@ -451,9 +472,13 @@ static enum state force_outcome(struct fs *fs, const struct value *record, err_t
     if (register_read(fs, record->id, &now) != E_OK)
         return PENDING;
     enum state state = state_of(now);
-    if (state == STAGED || (state == DELETED && now->history.version != record->history.version + 1))
-        state = PENDING;
+    const bool is_forgotten = state == DELETED && now->history.version != record->history.version + 1;
     value_drop(now);
+    if (state == STAGED || is_forgotten)
+        state = PENDING;
+    for (size_t i = 0; is_forgotten && state == PENDING && i < count; i++)
+        if (intents[i])
+            state = outcome_in_register(fs, intents[i]);
     return state;
 }
 
@@ -476,7 +501,7 @@ err_t records_swap(struct fs *fs, struct slice writes, struct conditions conditi
     conditions.cut = roster_cut(fs->roster);
     struct value **written = allocate((count + 1) * sizeof(struct value *));
     const err_t err = write_transaction(fs, writes, conditions, record, stages ? STAGED : COMMITTED, written);
-    const enum state outcome = force_outcome(fs, written[count] ? written[count] : record, err);
+    const enum state outcome = force_outcome(fs, written[count] ? written[count] : record, written, count, err);
     const bool aborted = outcome == DELETED;
     if (outcome == COMMITTED)
         reaper_add(fs, (struct garbage){GARBAGE_TRANSACTION, record->id, 0});

@@ -26,8 +26,30 @@ static uint32_t marked(const struct fanout *marks)
     return fanout_with(marks, E_OK) | fanout_with(marks, E_NOT_SUPPORTED);
 }
 
-/* Blocks. 0 if the voter does not tell, or has stored its mark itself meanwhile. */
-static uint64_t stamp_of(struct fanout *marks, uint32_t voter)
+static bool lasts(const struct fanout *f, const struct fanout *marks, uint32_t by_proxy)
+{
+    return paxos_is_quorum(f->placement.config, marked(marks) | by_proxy) || survives_a_rollback(f);
+}
+
+/* The replicas that have rejected the ballot, and would answer the next attempt promptly. */
+static uint32_t prompt_rejecters(const struct fanout *f)
+{
+    uint32_t replicas = fanout_with(f, E_CONFLICT);
+    for (uint32_t i = 0; i < f->placement.count; i++)
+        if (replicas >> i & 1 && rpc_lags(f->fs, f->calls[i].node, f->header.object))
+            replicas &= ~(1u << i);
+    return replicas;
+}
+
+/* Whether another attempt is quicker than the wait for a slow voter's mark. */
+static bool is_dispensable(const struct fanout *f, uint32_t voter)
+{
+    return rpc_is_slow(f->fs, f->calls[voter].node, f->header.object) &&
+           paxos_is_quorum(f->placement.config, (fanout_with(f, E_OK) | prompt_rejecters(f)) & ~(1u << voter));
+}
+
+/* Blocks. 0 if the voter does not tell, has stored its mark itself meanwhile, or is no longer needed. */
+static uint64_t stamp_of(const struct fanout *f, struct fanout *marks, uint32_t voter)
 {
     struct call call;
     struct rpc_header header = marks->header;
@@ -36,8 +58,9 @@ static uint64_t stamp_of(struct fanout *marks, uint32_t voter)
     header.store = marks->placement.replicas[voter].store;
     rpc_start(marks->fs, &call, &marks->answered, marks->calls[voter].node, header, marks->body);
     const uint64_t deadline = host_now() + 2 * rpc_patience(marks->fs, call.node);
-    while (call.pending && marks->calls[voter].err != E_OK && host_now() < deadline)
-        host_wait(&marks->answered, deadline);
+    while (call.pending && marks->calls[voter].err != E_OK && !lasts(f, marks, 0) && !is_dispensable(f, voter) &&
+           host_now() < deadline)
+        host_wait(&marks->answered, smaller(deadline, host_now() + HEDGE_DELAY)); /* a late vote wakes only `f` */
     if (call.err == E_OK)
         (void)slice_get(buffer_slice(call.reply), &stamp, sizeof stamp);
     rpc_end(marks->fs, &call);
@@ -45,13 +68,13 @@ static uint64_t stamp_of(struct fanout *marks, uint32_t voter)
 }
 
 /* Blocks. */
-static bool mark_by_proxy(struct fanout *marks, uint32_t voter)
+static bool mark_by_proxy(const struct fanout *f, struct fanout *marks, uint32_t voter)
 {
     uint64_t revision = 0;
-    const uint64_t stamp = stamp_of(marks, voter);
+    const uint64_t stamp = stamp_of(f, marks, voter);
     if (!stamp || mark_raise(marks->fs, marks->placement.replicas[voter].store, stamp, &revision) != E_OK)
         return false;
-    return stamp_of(marks, voter) >> SERIES_BITS == stamp >> SERIES_BITS;
+    return stamp_of(f, marks, voter) >> SERIES_BITS == stamp >> SERIES_BITS;
 }
 
 /* The replicas that may still answer. */
@@ -68,13 +91,8 @@ static uint32_t still_heard(const struct fanout *f)
     return replicas;
 }
 
-static bool lasts(const struct fanout *f, const struct fanout *marks, uint32_t by_proxy)
-{
-    return paxos_is_quorum(f->placement.config, marked(marks) | by_proxy) || survives_a_rollback(f);
-}
-
 /* Blocks. A late vote can stand in for a voter that gets no mark. Another attempt may find a quorum without a voter
- * that has fallen silent. */
+ * that has fallen silent or is slow. */
 static bool await_marks(struct fanout *f, struct fanout *marks)
 {
     for (uint32_t by_proxy = 0;;) {
@@ -84,12 +102,15 @@ static bool await_marks(struct fanout *f, struct fanout *marks)
             continue;
         for (uint32_t i = 0; i < marks->placement.count && !lasts(f, marks, by_proxy); i++) {
             const uint32_t unmarked = (fanout_pending(marks) | fanout_with(marks, E_AGAIN)) & ~by_proxy;
-            if (unmarked >> i & 1 && fs_has_level(f->fs, LEVEL_PROXY_MARKS) && mark_by_proxy(marks, i))
+            if (unmarked >> i & 1 && fs_has_level(f->fs, LEVEL_PROXY_MARKS) && mark_by_proxy(f, marks, i))
                 by_proxy |= 1u << i;
         }
         if (lasts(f, marks, by_proxy))
             return true;
-        const uint32_t late = (fanout_with(f, E_OK) & ~marks->sent) | still_heard(f) | still_heard(marks);
+        uint32_t late = (fanout_with(f, E_OK) & ~marks->sent) | still_heard(f) | still_heard(marks);
+        for (uint32_t i = 0; i < f->placement.count; i++)
+            if (fanout_pending(marks) >> i & 1 && is_dispensable(f, i))
+                late &= ~(1u << i);
         if (!lasts(f, marks, by_proxy | late) || host_now() >= marks->started + RPC_PATIENCE)
             return false;
         if (!fanout_pending(marks))
