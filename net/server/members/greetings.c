@@ -192,6 +192,19 @@ void greeting_cancel(struct sock *s)
         tcp_abort(pcb);
 }
 
+/* The peer's program may already have the connection. TCP would show it the end of the input, so a FIN goes first.
+ * lwIP then resets the carrier when the answer arrives. */
+void greeting_withdraw(struct sock *s)
+{
+    struct greeting *g = s->in_job->call;
+    if (g && s->state == SOCKET_CONNECTING && g->pcb->state == ESTABLISHED) {
+        struct tcp_pcb *pcb = finish(g);
+        if (flow_close(pcb) != ERR_OK)
+            tcp_abort(pcb);
+    }
+    greeting_cancel(s);
+}
+
 void greeting_enqueue(struct sock *s)
 {
     chain_join(&s->in_job->member->to_call, &s->in_job->in_to_call);

@@ -138,7 +138,7 @@ void member_remove_socket(struct sock *s)
 {
     struct member_socket *j = s->in_job;
     struct member *m = j->member;
-    greeting_cancel(s);
+    greeting_withdraw(s);
     flow_backlog_free(&j->unsent, s->payer);
     member_set_key(j, KEY_NONE, 0);
     chain_leave(&j->in_member);

@@ -102,6 +102,7 @@ err_t greeting_call(struct sock *s);   /* at once */
 void greeting_enqueue(struct sock *s); /* a restored stream, which calls until it is answered */
 void greetings_take_turns(struct timer *turn);
 void greeting_cancel(struct sock *s);
+void greeting_withdraw(struct sock *s); /* the same for a socket that its program has closed */
 
 /* checkpoints/saved_members.c */
 void saved_stream_describe(const struct sock *s, struct saved_stream *saved_out);

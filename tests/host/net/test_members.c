@@ -214,6 +214,34 @@ static void test_an_old_copy_reaches_no_new_one(void)
     OK(try_connect(TASK(0), address_of(1), PORT));
 }
 
+/* Open MPI does this when two ranks call each other at once, and prints an error for a reset. */
+static void test_a_caller_that_closes_before_the_answer_ends_the_stream_without_a_reset(void)
+{
+    uint32_t arrivals = 0;
+    begin();
+    path.delay_ms = 10;
+    const handle_t listener = listener_of_task(TASK(1), 0, PORT);
+    const struct socket_address to = ipv4_address(address_of(1), PORT);
+    for (uint32_t ms = 0; ms < 100; ms += 5) {
+        handle_t accepted, client = socket_of_task(TASK(0), SOCKET_STREAM);
+        CHECK_EQUAL(socket_connect_to(client, WAIT, SOCKET_NO_WAIT, &to, sizeof to), E_SOCKET_IN_PROGRESS);
+        machine_run(ms);
+        const bool is_connected = is_ready(client, POLL_WRITABLE);
+        os_handle_close(client);
+        machine_run(1000);
+        if (!is_ready(listener, POLL_READABLE))
+            continue;
+        if (!is_connected)
+            arrivals++;
+        uint32_t bytes = 1;
+        OK(socket_accept(listener, WAIT, &accepted, NULL, NULL));
+        OK(file_read(accepted, WAIT, 0, 1, &(uint8_t){0}, 1, &bytes));
+        CHECK_EQUAL(bytes, 0);
+        os_handle_close(accepted);
+    }
+    CHECK(arrivals > 0);
+}
+
 static void test_a_client_that_does_not_greet_is_reset(void)
 {
     static const uint8_t zeros[2 * sizeof(struct member_greeting)];
@@ -364,6 +392,7 @@ int main(void)
     RUN_APART(test_a_port_on_the_members_address_belongs_to_its_job);
     RUN_APART(test_a_restored_listener_continues_without_a_port_that_is_in_use);
     RUN_APART(test_an_old_copy_reaches_no_new_one);
+    RUN_APART(test_a_caller_that_closes_before_the_answer_ends_the_stream_without_a_reset);
     RUN_APART(test_a_client_that_does_not_greet_is_reset);
     RUN_APART(test_restored_streams_wait_for_the_order_to_reconnect);
     RUN_APART(test_a_reset_before_the_reconnection_reaches_the_peer);
