@@ -40,6 +40,7 @@ KEPT_SEEDS := 516697437 700000122
 SIM_TESTS += $(KEPT_SEEDS:%=$(SIM),--seed,%)
 SIM_TESTS += $(SIM),--seed,2002926,--no-minimum # a lease ends between the slices of a close
 SIM_TESTS += $(SIM),--seed,2065,--no-minimum # a leader hears nothing but forwarded proposals
+SIM_TESTS += $(SIM),--seed,68,--nodes,3,--no-minimum # a voter loses its disk while the tables are full
 SIM_TESTS += $(SIM),--seeds,200 $(EXPLORE),--states,150000,--depth,14
 LONG_TESTS_simulators += $(SIM),--seed,201,--seeds,200 $(EXPLORE),--states,300000,--depth,16,--crashes,0,--copies,0
 .PHONY: sim mutants

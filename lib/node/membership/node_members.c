@@ -95,7 +95,8 @@ static void describe_other(struct node *n, const struct raft_status *s, struct m
     log->answers = silent_ns <= ANSWERS_IN * n->config.heartbeat_ns;
     log->durable = linked ? o->hello.durable : row && row->log_id[0] == log->id.log && row->durable;
     log->behind = p && p->match < s->commit ? s->commit - p->match : 0;
-    log->small = linked && !raft_conf_is_voter(raft_conf_now(n->raft), log->id) &&
+    /* The tables have the room of the smallest voter. A log with as much is never too small, however full they are. */
+    log->small = linked && (!tables_room(n->tables) || o->hello.snapshot_room < tables_room(n->tables)) &&
                  !tables_can_store(n->tables, o->hello.snapshot_room);
     log->caught_up = p && p->state == RAFT_REPLICATE && log->behind <= BEHIND_MAX && !log->small &&
                      (!linked || o->hello.trouble == TROUBLE_NONE);
