@@ -9,6 +9,7 @@ ends in `N passed, N failed`: passed are the ones found.
 import argparse
 import pathlib
 import re
+import shlex
 import shutil
 import subprocess
 import sys
@@ -56,7 +57,7 @@ def is_violation(status, said):
 def own_arguments(patch: pathlib.Path) -> list[str]:
     """A line `Arguments: ...` in a patch tells the simulator where to search for that mutant."""
     line = re.search(r"^Arguments: (.*)$", patch.read_text(), re.M)
-    return line[1].split() if line else []
+    return shlex.split(line[1]) if line else []
 
 
 def hunt(place, seeds, jobs=None, more=()):

@@ -407,7 +407,7 @@ static uint64_t roll_back_after_stamp(uint32_t from, const struct envelope *e)
         return 0;
     world.delay_of = NULL;
     spawn(NULL, roll_back_task);
-    return NS_PER_S;
+    return HEDGE_DELAY; /* node 1 still waits for the stamp */
 }
 
 /* Node 2 tells its stamp, and is rolled back and mounted again before node 1 has raised its mark. */
