@@ -11,7 +11,8 @@ struct fanout {
     struct buffer *body;
     uint32_t sent;
     uint64_t started;
-    uint64_t quorum_until; /* the end of a wait for a quorum */
+    uint64_t quorum_until;          /* the end of a wait for a quorum */
+    bool is_repeated_without_marks; /* as a change is. A read goes on without them */
     struct event answered;
     struct call calls[PAXOS_ACCEPTORS_MAX];
 };

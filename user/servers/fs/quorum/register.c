@@ -150,6 +150,7 @@ static void begin_phase(struct proposal *p, enum phase phase, enum rpc_op op, st
     p->has_promises &= phase == PHASE_ACCEPT;
     p->ballot = ballot;
     fanout_begin(&p->requests, p->fs, op, p->id, buffer_join(SLICE_OF(ballot), encoded));
+    p->requests.is_repeated_without_marks = p->expected != NULL;
     if (p->follows && phase == PHASE_ACCEPT)
         p->requests.header.err = IN_SAME_STEP;
     fanout_send(&p->requests, fanout_all(&p->requests));

@@ -44,7 +44,7 @@ static uint32_t prompt_rejecters(const struct fanout *f)
 /* Whether another attempt is quicker than the wait for a slow voter's mark. */
 static bool is_dispensable(const struct fanout *f, uint32_t voter)
 {
-    return rpc_is_slow(f->fs, f->calls[voter].node, f->header.object) &&
+    return f->is_repeated_without_marks && rpc_is_slow(f->fs, f->calls[voter].node, f->header.object) &&
            paxos_is_quorum(f->placement.config, (fanout_with(f, E_OK) | prompt_rejecters(f)) & ~(1u << voter));
 }
 
