@@ -23,6 +23,8 @@ from . import THIRD_PARTY, files, table
 LISTS = THIRD_PARTY / "lists"
 FRESH_S = 86400
 RETRY_S = 300  # a build fetches many packages, and would wait for a dead mirror for each
+STALE_RETRY_S = 3600  # the same if a stale list can serve
+IMPATIENT = {"Acquire::Retries": "0", "Acquire::http::Timeout": "15", "Acquire::https::Timeout": "15"}  # also for that case
 SECURITY, UPDATES = "-security", "-updates"
 
 
@@ -77,7 +79,7 @@ def row_of(stanza: str) -> str:
     return f"{fields['Package']}\t{json.dumps([fields['Version'], listed])}\n"
 
 
-def ask(mirror: Mirror, kind: str, suite: str) -> bytes | None:
+def ask(mirror: Mirror, kind: str, suite: str, is_impatient: bool) -> bytes | None:
     """The first line names the mirror. None: it does not answer, or it is somebody's archive that uses Debian's names."""
     with tempfile.TemporaryDirectory(dir=LISTS) as name:
         work = Path(name).resolve()
@@ -88,6 +90,8 @@ def ask(mirror: Mirror, kind: str, suite: str) -> bytes | None:
                     "Dir::State::Lists": work / "lists", "Dir::State::status": "/dev/null",
                     "Dir::Cache::pkgcache": "", "Dir::Cache::srcpkgcache": "",
                     "APT::Sandbox::User": "", "Acquire::Languages": "none", "APT::Architectures": "amd64"}
+        if is_impatient:
+            settings.update(IMPATIENT)
         command = ["apt-get", "-q", *(f"-o{key}={value}" for key, value in settings.items()), "update", "--error-on=any"]
         result = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
         (LISTS / f"{kind}-{suite}.log").write_text(result.stdout)
@@ -121,10 +125,12 @@ def listing_of(kind: str, suite: str, pocket: str, asked_since_s: float) -> tupl
     known = max(filter(None, map(load, (own, files.cache_folder() / name))), key=lambda listing: listing.checked_s, default=None)
     if known and is_fresh(known) and known.checked_s >= asked_since_s:
         return known, True
-    if failure.exists() and failure.stat().st_mtime >= max(asked_since_s, time.time() - RETRY_S):
+    can_do_without = known is not None and not asked_since_s
+    retry_s = STALE_RETRY_S if can_do_without else RETRY_S
+    if failure.exists() and failure.stat().st_mtime >= max(asked_since_s, time.time() - retry_s):
         return known, False
     LISTS.mkdir(parents=True, exist_ok=True)
-    rows = next(filter(None, (ask(mirror, kind, suite + pocket) for mirror in mirrors)), None)
+    rows = next(filter(None, (ask(mirror, kind, suite + pocket, can_do_without) for mirror in mirrors)), None)
     if rows is None:
         failure.touch()
         os.utime(failure, (time.time(),) * 2)  # the file system's clock can lag behind this one

@@ -42,7 +42,8 @@ def save(record: Record) -> None:
     folder = THIRD_PARTY / record.name
     if not (folder / "version").exists():
         (folder / "version").write_text(record.title() + "\n")
-    (folder / "source.json").write_text(json.dumps(dataclasses.asdict(record)))
+    (folder / "source.new").write_text(json.dumps(dataclasses.asdict(record)))
+    (folder / "source.new").replace(folder / "source.json")
 
 
 def fetched(name: str) -> Record | None:
