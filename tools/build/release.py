@@ -20,10 +20,12 @@ from shoalsources import THIRD_PARTY, FetchError, files, record, spdx  # noqa: E
 CONTENTS = ["README.md", "CHANGELOG.md", "CONTRIBUTING.md", "LICENSE", "docs", "user/servers/access/web/openapi.yaml",
             "tools/cluster", "tools/shoalcluster", "tools/pxe", "tools/shoalpxe", "tools/mkdisk.sh", "tools/build/mkdisk.sh",
             "tools/shoalimages", "tools/build/setup.sh", "tools/build/packages",
-            "tools/build/mkimage.py", "build/BOOTX64.EFI", "build/kernel.elf", "build/shoal.img", "build/shoal.conf",
+            "tools/build/mkimage.py", "build/BOOTX64.EFI", "build/kernel.elf", "build/shoal.img",
             "build/bios-notice.0", "build/check-config", "build/sdk"]
 COMMANDS = {"shoal-cluster": "tools/cluster", "shoal-pxe": "tools/pxe", "shoal-cc": "build/sdk/bin/shoal-cc"}
-LINKED_HOST_PACKAGES = {"gnu-efi": "BSD-2-Clause AND BSD-3-Clause", "libjs-dygraphs": "MIT", "tzdata": "NOASSERTION"}
+LINKED_HOST_PACKAGES = {"gnu-efi": "BSD-2-Clause AND BSD-3-Clause", "libc6-dev": "LGPL-2.1-or-later", "libjs-dygraphs": "MIT",
+                        "tzdata": "NOASSERTION"}
+NOTICE_FILES = ["debian/copyright", "LICENSE", "LICENSE-MIT", "COPYING", "COPYRIGHT"]  # the first that a source has
 INSTALLED_TREE = "lib/shoal"
 USER_PAGES = ["docs/guide", "docs/operations", "docs/reference", "docs/programming"]
 RUN_OPTIONS = {"N": "-n", "BOOT": "--boot", "MEM": "--mem", "SMP": "--smp", "KEEP": "--keep --dir", "DISK_SIZE": "--disk-size"}
@@ -59,18 +61,24 @@ def host_packages() -> dict[str, tuple[str, str]]:
 
 def host_versions() -> dict[str, str]:
     """All on which the bytes of a release depend, besides its bundle."""
-    compilers = {name: output_of(name, "--version").partition("\n")[0] for name in ("clang", "ld.lld", "gcc")}
+    compilers = {name: output_of(name, "--version").partition("\n")[0] for name in ("clang", "ld.lld", "gcc", "ld")}
     return compilers | {name: installed for name, (installed, _) in host_packages().items()}
 
 
+def notice_of(source: record.Record) -> Path:
+    for name in NOTICE_FILES:
+        if (path := THIRD_PARTY / source.name / "src" / name).is_file():
+            return path
+    raise FetchError(f"the source of {source.name} has no licence notice; expected one of {', '.join(NOTICE_FILES)}")
+
+
 def copy_notices(folder: Path) -> None:
-    """Debian's copyright file of each third-party package. Its name gives the exact source version."""
-    notices = {source.title(): THIRD_PARTY / source.name / "src/debian/copyright" for source in sources()}
+    """The licence notice of each third-party package. Its name gives the exact source version."""
+    notices = {source.title(): notice_of(source) for source in sources()}
     notices.update({name: Path("/usr/share/doc", name, "copyright") for name in LINKED_HOST_PACKAGES})
     shutil.copytree("/usr/share/common-licenses", folder / "common-licenses")  # the full texts to which the notices refer
     for name, notice in notices.items():
-        if notice.exists():
-            shutil.copy(notice, folder / f"{name}.txt")
+        shutil.copy(notice, folder / f"{name}.txt")
 
 
 def list_sources(all_sources: list[record.Record]) -> str:
@@ -108,13 +116,14 @@ def link_commands(folder: Path, relative_tree: str) -> None:
         (folder / command).symlink_to(f"{relative_tree}/{path}")
 
 
-def assemble(tree: Path) -> None:
+def assemble(tree: Path, configuration: str) -> None:
     for name in CONTENTS:
         (tree / name).parent.mkdir(parents=True, exist_ok=True)
         if (TOP / name).is_dir():
             shutil.copytree(TOP / name, tree / name, symlinks=True, ignore=shutil.ignore_patterns("__pycache__"))
         else:
             shutil.copy2(TOP / name, tree / name, follow_symlinks=False)
+    shutil.copy2(TOP / configuration, tree / "build/shoal.conf")
     for page in (page for folder in USER_PAGES for page in (tree / folder).glob("*.md") if page.name != "install.md"):
         page.write_text(for_a_release(page.read_text()))
     copy_notices(tree / "licenses")
@@ -158,16 +167,19 @@ def dist(folder: Path) -> None:
     name = f"shoal-{version()}"
     warn_of_other_host()
     with tempfile.TemporaryDirectory(dir=folder) as work:
-        assemble(Path(work, name))
+        assemble(Path(work, name), "boot/shoal.conf")  # the copy in build may have an operator's keys
         shutil.copy(Path(work, name, "SOURCES.spdx.json"), folder / f"{name}.spdx.json")
         pack(Path(work, name), folder / f"{name}.tar.gz")
 
 
 def own_files() -> list[str]:
-    """As the build has read them, with any edits that are not committed."""
+    """As the build has read them, with any edits that are not committed. An untracked file may be a source or a secret."""
     if bundle := record.bundle():
         return list(bundle["files"])
-    names = output_of("git", "ls-files", "-z", "--cached", "--others", "--exclude-standard").split("\0")
+    if untracked := output_of("git", "ls-files", "--others", "--exclude-standard", "--directory", "--no-empty-directory"):
+        sys.exit("sources: git does not track these files. Add those that belong to the release, and move the others:\n"
+                 + untracked)
+    names = output_of("git", "ls-files", "-z", "--cached").split("\0")
     return sorted({name for name in names if name and os.path.lexists(name)})
 
 
@@ -202,7 +214,7 @@ def install(prefix: Path) -> None:
     tree = prefix / INSTALLED_TREE
     tree.parent.mkdir(parents=True, exist_ok=True)
     with tempfile.TemporaryDirectory(dir=tree.parent) as work:
-        assemble(Path(work, "tree"))
+        assemble(Path(work, "tree"), "build/shoal.conf")
         uninstall(prefix)
         Path(work, "tree").rename(tree)
     link_commands(prefix / "bin", f"../{INSTALLED_TREE}")

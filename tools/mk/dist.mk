@@ -9,8 +9,8 @@ release-files: setup
 dist: setup
 	@tools/build/fetch.sh --release $(if $(filter 1,$(LINUX)),--linux) $(if $(filter 1,$(UNFIXED)),--unfixed)
 	@$(MAKE) --no-print-directory release-files
-	@$(PYTHON) tools/build/release.py dist $(BUILD)
 	@$(PYTHON) tools/build/release.py sources $(BUILD)
+	@$(PYTHON) tools/build/release.py dist $(BUILD)
 install: release-files
 	@$(PYTHON) tools/build/release.py install "$(DESTDIR)$(PREFIX)"
 uninstall:

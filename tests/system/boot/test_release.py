@@ -32,6 +32,8 @@ def test_tarball(tmp_path):
     ok(run("tar", "-xf", release("dist", tmp_path), cwd=tmp_path))
     tree = next(tmp_path.glob("shoal-*/bin")).parent
     assert "openssl_3.5" in (tree / "SOURCES").read_text()
+    for title in re.findall(r"^\S+_\S+$", (tree / "SOURCES").read_text(), re.M):
+        assert (tree / f"licenses/{title}.txt").stat().st_size, title
     for page in [*tree.glob("docs/guide/*.md"), *tree.glob("docs/operations/*.md")]:
         absent = re.findall(r"^.*(?:`make [^`]*`(?! \(in a clone)|^ *make |[ `]tools/(?:cluster|pxe)).*", page.read_text(), re.M)
         assert page.name == "install.md" or not absent, page
