@@ -100,8 +100,11 @@ endif
 # make test-release [SUBJECT='NAME...'] [COUNT=N] [AGAIN=1] [LIST=1]. Under `make -n` every subject would seem to pass.
 ONLY_LISTS = $(filter 1,$(LIST))$(findstring n,$(firstword -$(MAKEFLAGS)))
 MUTANT_GOALS := mutants $(addprefix mutants-,link fs undo jobs steps)
-.PHONY: test-release
-test-release: $(if $(ONLY_LISTS),,setup-test)
+.PHONY: test-release newest-sources
+# The tests must see the revisions that `make dist` will take.
+newest-sources: setup-test
+	@tools/build/fetch.sh --release --unfixed
+test-release: $(if $(ONLY_LISTS),,newest-sources)
 	@TEST_SOURCE=$(SOURCE_HASH) exec $(PYTHON) tools/testing/release_run.py --make $(MAKE) --only '$(SUBJECT)' \
 	  --hash-command tools/testing/source_hash.sh --goals '$(MUTANT_GOALS)' \
 	  --commit "$$(git describe --always --dirty)" $(if $(COUNT),--count='$(COUNT)') $(if $(RESUME),,--again) \

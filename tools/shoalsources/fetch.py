@@ -122,7 +122,9 @@ def fetch_binaries(name: str, suite: str, packages: list[str]) -> None:
 
 
 def act(options: argparse.Namespace) -> None:
-    if options.release:
+    if options.versions:
+        print(*(source.title() for name in record.of_release(with_linux=False) if (source := record.fetched(name))), sep="\n")
+    elif options.release:
         fetch_for_release(options.linux, options.unfixed)
     elif options.packages:
         fetch_binaries(options.name, options.suite, options.packages)
@@ -143,11 +145,12 @@ def main() -> int:
     parser.add_argument("packages", nargs="*", help="binary packages of that suite, which go into build/third_party/NAME/root")
     parser.add_argument("--for-tests", action="store_true", help="take a package without an entry from the host's suite")
     parser.add_argument("--release", action="store_true", help="bring all packages of an image up to date")
+    parser.add_argument("--versions", action="store_true", help="print the revisions of an image's packages that are here")
     parser.add_argument("--linux", action="store_true", help="that image has Linux's drivers")
     parser.add_argument("--unfixed", action="store_true", help="that image may lack fixes")
     options = parser.parse_args()
-    if bool(options.name) == options.release or bool(options.suite) != bool(options.packages):
-        parser.error("expected NAME, NAME SUITE PACKAGE..., or --release")
+    if bool(options.name) + options.release + options.versions != 1 or bool(options.suite) != bool(options.packages):
+        parser.error("expected NAME, NAME SUITE PACKAGE..., --release or --versions")
     THIRD_PARTY.mkdir(parents=True, exist_ok=True)
     with (THIRD_PARTY / "fetch.lock").open("w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)

@@ -113,10 +113,11 @@ def run_subject(subject: str, options: argparse.Namespace) -> None:
     print("== make", *goal, flush=True)
     started = time.monotonic()
     try:
-        record.result = PASSED if succeeds([options.make, "--no-print-directory", *goal]) else FAILED
-        add_counts(record, part)
+        ended = dataclasses.replace(record, result=PASSED if succeeds([options.make, "--no-print-directory", *goal]) else FAILED)
+        add_counts(ended, part)
         if has_source_changed(options):
-            record.result = CHANGED
+            ended.result = CHANGED
+        record = ended  # an interruption of these checks must not leave a pass
     finally:
         record.seconds += time.monotonic() - started
         save(subject, record)
