@@ -97,6 +97,10 @@ def fetch_source(entry: table.Entry, asked_since_s: float = 0) -> Record:
 def fetch_for_release(with_linux: bool, accepts_lacks: bool) -> None:
     """Asks the mirrors now, however fresh their lists are."""
     entries, began_s = table.read(), time.time()
+    if bundle := record.bundle():
+        if absent := set(record.of_release(with_linux)) - {fields["name"] for fields in bundle["sources"]}:
+            raise FetchError(f"this bundle has no source of {', '.join(sorted(absent))}. "
+                             "If its release has no drivers of Linux, rebuild it with LINUX=0")
     lacking = [name for name in record.of_release(with_linux) if fetch_source(entries[name], began_s).lacking]
     if lacking and not accepts_lacks and not record.bundle():
         raise FetchError(f"a release would lack fixes, or might, in {', '.join(lacking)}. "

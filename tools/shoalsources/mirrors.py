@@ -3,9 +3,11 @@
 1. A suite has three *pockets*: itself, its updates and its security fixes. No other counts, so a backport is never taken.
 2. apt fetches a pocket's list and checks its signature, in a folder of its own and without root.
 3. A list serves for a day. After that it serves only while no mirror answers, and it is then *stale*.
+   A mirror whose list is older than the known one counts as not answering.
 4. Without a fresh list of both the suite and its security fixes, a newer revision may exist. The caller gets that as a doubt."""
 import contextlib
 import datetime
+import email.utils
 import functools
 import hashlib
 import json
@@ -44,7 +46,13 @@ class Revision:
 @dataclass
 class Listing:
     checked_s: float
-    rows: bytes  # each line has a package, a tab, and the version and files as JSON
+    rows: bytes  # each line after the first has a package, a tab, and the version and files as JSON
+
+
+def origin_of(rows: bytes) -> tuple[str, int]:
+    """The mirror, and the time at which Debian published the list."""
+    url, _, published_s = rows[:rows.index(b"\n")].decode().partition("\t")
+    return url, int(published_s or 0)
 
 
 def configured_entries() -> Iterator[tuple[Mirror, list[str], list[str]]]:
@@ -80,7 +88,7 @@ def row_of(stanza: str) -> str:
 
 
 def ask(mirror: Mirror, kind: str, suite: str, is_impatient: bool) -> bytes | None:
-    """The first line names the mirror. None: it does not answer, or it is somebody's archive that uses Debian's names."""
+    """The first line has the origin. None: the mirror does not answer, or it is somebody's archive that uses Debian's names."""
     with tempfile.TemporaryDirectory(dir=LISTS) as name:
         work = Path(name).resolve()
         (work / "lists/partial").mkdir(parents=True)
@@ -96,11 +104,14 @@ def ask(mirror: Mirror, kind: str, suite: str, is_impatient: bool) -> bytes | No
         result = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
         (LISTS / f"{kind}-{suite}.log").write_text(result.stdout)
         lists = [*work.glob("lists/*_Sources*"), *work.glob("lists/*-amd64_Packages*")]
-        is_debians = any(re.search(r"^Origin: Debian$", path.read_text(), re.M) for path in work.glob("lists/*Release"))
-        if result.returncode or not is_debians:
+        release = "".join(path.read_text() for path in work.glob("lists/*Release"))
+        if result.returncode or not re.search(r"^Origin: Debian$", release, re.M):
             return None
         text = subprocess.check_output([files.APT_HELPER, "cat-file", *lists]).decode(errors="replace") if lists else ""
-    return (mirror.url.rstrip("/") + "\n" + "".join(row_of(stanza) for stanza in text.split("\n\n") if stanza.strip())).encode()
+    date = re.search(r"^Date: (.*)", release, re.M)
+    published_s = int(email.utils.parsedate_to_datetime(date[1]).timestamp()) if date else 0
+    origin = f"{mirror.url.rstrip('/')}\t{published_s}\n"
+    return (origin + "".join(row_of(stanza) for stanza in text.split("\n\n") if stanza.strip())).encode()
 
 
 def load(path: Path) -> Listing | None:
@@ -130,7 +141,9 @@ def listing_of(kind: str, suite: str, pocket: str, asked_since_s: float) -> tupl
     if failure.exists() and failure.stat().st_mtime >= max(asked_since_s, time.time() - retry_s):
         return known, False
     LISTS.mkdir(parents=True, exist_ok=True)
-    rows = next(filter(None, (ask(mirror, kind, suite + pocket, can_do_without) for mirror in mirrors)), None)
+    least_s = origin_of(known.rows)[1] if known else 0
+    answers = (ask(mirror, kind, suite + pocket, can_do_without) for mirror in mirrors)
+    rows = next((answer for answer in answers if answer and origin_of(answer)[1] >= least_s), None)
     if rows is None:
         failure.touch()
         os.utime(failure, (time.time(),) * 2)  # the file system's clock can lag behind this one
@@ -142,7 +155,7 @@ def listing_of(kind: str, suite: str, pocket: str, asked_since_s: float) -> tupl
 
 
 def revisions_in(listing: Listing, package: str) -> Iterator[Revision]:
-    url = listing.rows[:listing.rows.index(b"\n")].decode()
+    url, _ = origin_of(listing.rows)
     for row in re.findall(b"\n" + re.escape(package.encode()) + b"\t(.*)", listing.rows):
         version, listed = json.loads(row)
         yield Revision(package, version, [files.File(Path(path).name, sha256, f"{url}/{path}") for path, sha256 in listed])

@@ -180,6 +180,29 @@ def test_a_full_cache_suffices_without_a_network(world):
     assert f"no mirror answers for {SUITE}" in world.fetch(checkout="fourth", cache="empty", status=1)
 
 
+def test_a_dead_mirror_is_not_asked_again_during_a_long_build(world):
+    world.fetch()
+    world.let_a_day_pass()
+    world.server.broken = ["/"]
+    world.fetch()
+    for path in world.folder.rglob("*.failed"):
+        os.utime(path, (time.time() - 1200,) * 2)
+    world.server.requests.clear()
+    assert "security fixes since" in world.fetch() and world.server.requests == []
+
+
+def test_a_mirror_that_goes_back_takes_no_fix_away(world):
+    earlier = world.stanzas[SECURITY]
+    world.upload(SECURITY, "1.2.3-2")
+    world.fetch()
+    world.stanzas[SECURITY] = earlier
+    world.publish(SECURITY)
+    release = world.root / "dists" / SECURITY / "Release"
+    release.write_text(release.read_text().replace("Thu, 01 Jan 2026", "Wed, 31 Dec 2025"))
+    assert "UNFIXED=1" in world.fetch("--release", status=1)
+    assert world.revision() == "1.2.3-2"
+
+
 def test_a_revision_that_is_not_served_gives_way_but_a_passing_error_does_not(world):
     world.upload(SECURITY, "1.2.3-2")
     world.server.broken = ["1.2.3-2.debian"]
@@ -227,6 +250,10 @@ def test_a_bundle_needs_neither_mirror_nor_cache(world):
     world.server.requests.clear()
     assert world.fetch("--release", checkout="bundle", cache="empty") == ""
     assert world.revision("bundle") == "1.2.3-1" and world.server.requests == []
+    index = bundle.read_text()
+    bundle.write_text(json.dumps({"sources": []}))
+    assert "no source of demo" in world.fetch("--release", checkout="bundle", status=1) and world.server.requests == []
+    bundle.write_text(index)
     shutil.rmtree(world.folder / "bundle/build")
     (bundle.parent / source.files[0].name).write_text("altered")
     assert f"intact copy of {source.files[0].name}" in world.fetch(checkout="bundle", cache="another", status=1)
