@@ -98,7 +98,7 @@ test-long test-changed: test-%: setup-test
 endif
 
 # make test-release [SUBJECT='NAME...'] [COUNT=N] [AGAIN=1] [LIST=1]. Under `make -n` every subject would seem to pass.
-ONLY_LISTS = $(filter 1,$(LIST))$(findstring n,$(firstword -$(MAKEFLAGS)))
+ONLY_LISTS = $(filter 1,$(LIST))$(findstring n,$(filter-out -%,$(firstword $(MAKEFLAGS))))
 MUTANT_GOALS := mutants $(addprefix mutants-,link fs undo jobs steps)
 .PHONY: test-release newest-sources
 # The tests must see the revisions that `make dist` will take.

@@ -94,6 +94,14 @@ def test_a_list_installs_no_packages(goal: str, tmp_path: pathlib.Path) -> None:
     assert list(tmp_path.glob("setup-*")) == []
 
 
+@pytest.mark.parametrize("flags, lists", [([], False), (["-k"], False), (["-n"], True), (["LIST=1"], True)])
+def test_the_release_tier_sets_up_unless_it_only_lists(flags, lists):
+    """The prerequisites are chosen while make reads its files, when MAKEFLAGS can begin with a long option."""
+    done = subprocess.run(["make", "-f", "Makefile", "-f", "-", *flags, "nothing"], cwd=TOP, env={"PATH": os.environ["PATH"]},
+                          input="$(info [$(ONLY_LISTS)])\nnothing: ; @:\n", capture_output=True, text=True, check=True)
+    assert ("[]" not in done.stdout) == lists
+
+
 def test_every_row_of_the_table_names_paths_and_tests_that_exist():
     patterns = selected("--eval=paths: ; @echo $(foreach row,$(TESTS_BY_PATH),$(call column,1,$(row)))", "paths")
     assert [pattern for pattern in patterns if not any(TOP.glob(pattern.replace("%", "*")))] == []
