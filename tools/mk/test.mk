@@ -35,11 +35,13 @@ BUDGET_system  := 1050
 BUDGET_long     = $(call per_subject,1800)
 
 # Limits only detect hangs: MINUTES_ is for a whole run, and LIMIT_, in seconds, for one entry.
-MINUTES_long = $(call per_subject,60)
+# All of the subject `age` is one entry, which works for over an hour on a busy host.
+WITH_AGE = $(filter age,$(CHOSEN_SUBJECTS))
+MINUTES_long = $(shell expr $(call per_subject,60) + $(if $(WITH_AGE),90,0))
 MINUTES_changed := 360
 LIMIT_guest := 300
-LIMIT_long := 2700
-LIMIT_changed := $(LIMIT_long)
+LIMIT_changed := 2700
+LIMIT_long = $(if $(WITH_AGE),8100,$(LIMIT_changed))
 TESTRUN := $(PYTHON) tools/testing/testrun.py
 DEADLINE = $(shell date -d '$(or $(TEST_MINUTES),$(MINUTES_$(@:test-%=%)),70) minutes' +%s)
 
