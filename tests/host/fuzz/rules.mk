@@ -67,7 +67,7 @@ $(FUZZ)/fuzz_sftp: $(FUZZ_SFTP_OBJECTS) $(patsubst %,$(FUZZ)/third/libssh/src/sr
 $(FUZZ)/fuzz_sftp: FUZZ_LIBRARIES := -Wl,--gc-sections,--wrap=sftp_get_client_message,--wrap=ssh_string_to_char
 $(FUZZ)/fuzz_submit: $(FUZZ)/obj/$(ACCESS)/http/protocol/json_body.o $(PARSERS_SANITIZED)
 FUZZ_UNPACK_OBJECTS := $(FUZZ)/obj/user/lib/images/unpack.o $(DEFLATE_SOURCES:$(THIRD)/%.c=$(FUZZ)/third/%.o)
-$(FUZZ_UNPACK_OBJECTS): private COMPILE += -isystem $(DEFLATE)
+$(FUZZ_UNPACK_OBJECTS): private COMPILE += $(DEFLATE_FLAGS)
 $(FUZZ_UNPACK_OBJECTS): $(DEFLATE).stamp user/lib/images/include/images/file.h
 $(FUZZ)/fuzz_image: $(FUZZ_UNPACK_OBJECTS)
 # These link or include single files of programs, and supply what those call.
