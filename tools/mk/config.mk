@@ -45,13 +45,10 @@ USER_CFLAGS = --target=x86_64-unknown-none-elf $(STANDARD) -nostdlibinc -O2 -g -
 # Host tests and simulators only report places, and compile faster without a description of their variables. For gdb, write -g.
 TEST_DEBUG_INFO := -gline-tables-only
 
-# The sanitizers' checks make functions so large that the usual code generator takes longer than the tests run.
-QUICK_CODE := -mllvm -fast-isel -mllvm -optimize-regalloc=0 -mllvm -regalloc=fast
-
 # Tests on the host: the same sources, sanitizers on. At a fixed address: where the host spreads addresses over 32 bits,
 # one position-independent program in four would land in the sanitizer's own heap and crash before main().
 HOST_CFLAGS = $(STANDARD) -O1 $(TEST_DEBUG_INFO) -fsanitize=address,undefined -fno-sanitize-recover=all -fno-omit-frame-pointer \
-  -fno-pie -no-pie -Wno-unused-command-line-argument $(QUICK_CODE) $(WARN)
+  -fno-pie -no-pie -Wno-unused-command-line-argument $(WARN)
 
 NODE_SOURCES := $(wildcard lib/node/*.c lib/node/*/*.c)
 

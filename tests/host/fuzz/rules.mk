@@ -114,7 +114,6 @@ FUZZ_LONG := $(foreach n,$(FUZZ_NAMES),$(if $(findstring $(or $(ONLY),$(n)),$(n)
 .PHONY: fuzz
 fuzz:
 	@$(if $(strip $(FUZZ_LONG)),,$(error no fuzz target matches ONLY=$(ONLY)))
-	@tools/build/build.sh $(MAKE) FUZZ=$(FUZZ)/long HOST_OUT=$(FUZZ)/long/host FUZZ_COVERAGE=-fsanitize=fuzzer-no-link UNOPTIMISED= QUICK_CODE= \
-	  $(FUZZ_LONG)
+	@tools/build/build.sh $(MAKE) FUZZ=$(FUZZ)/long HOST_OUT=$(FUZZ)/long/host FUZZ_COVERAGE=-fsanitize=fuzzer-no-link UNOPTIMISED= $(FUZZ_LONG)
 	@failed=; for program in $(FUZZ_LONG); do \
 	  basename $$program; tools/check/fuzz.sh $$program seconds $(FUZZ_SECONDS) || failed=yes; done; [ -z "$$failed" ]
