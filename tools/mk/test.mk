@@ -35,13 +35,14 @@ BUDGET_system  := 1050
 BUDGET_long     = $(call per_subject,1800)
 
 # Limits only detect hangs: MINUTES_ is for a whole run, and LIMIT_, in seconds, for one entry.
-# All of the subject `age` is one entry, which works for over an hour on a busy host.
-WITH_AGE = $(filter age,$(CHOSEN_SUBJECTS))
-MINUTES_long = $(shell expr $(call per_subject,60) + $(if $(WITH_AGE),90,0))
+# The subject `age` is a single entry, and a busy host cannot finish it within the usual limit.
+has_age = $(findstring tests/system/age/,$(TESTS_$(1)))
+long_limit = $(if $(call has_age,$(1)),8100,2700)
+MINUTES_long = $(shell expr $(call per_subject,60) + $(if $(call has_age,long),90,0))
 MINUTES_changed := 360
 LIMIT_guest := 300
-LIMIT_changed := 2700
-LIMIT_long = $(if $(WITH_AGE),8100,$(LIMIT_changed))
+LIMIT_long = $(call long_limit,long)
+LIMIT_changed = $(call long_limit,changed)
 TESTRUN := $(PYTHON) tools/testing/testrun.py
 DEADLINE = $(shell date -d '$(or $(TEST_MINUTES),$(MINUTES_$(@:test-%=%)),70) minutes' +%s)
 
