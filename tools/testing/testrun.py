@@ -45,6 +45,8 @@ CMOCKA_LINE = re.compile(r"^\[  (PASSED|FAILED)  \] (\d+) test\(s\)", re.M)
 RUN_LINE = re.compile(r"^run \w+$", re.M)
 CLUSTER_CPUS = 3 * host_budget.GUEST_CPUS
 ENTRY_MIB = 1024  # claimed until an entry uses more
+# To find a use after return, ASan takes stack frames in turn from a pool for each size. Pools of 64 KiB fit the CPU's cache.
+ASAN_OPTIONS = "detect_leaks=1:abort_on_error=0:max_uar_stack_size_log=16"
 
 
 def count_checks(text):
@@ -81,7 +83,7 @@ def take_signals():
 
 def run_logged(command: list[str], log: str, cpus: float, options: argparse.Namespace) -> Ending:
     Path(log).write_text("")
-    environment = dict(os.environ, ASAN_OPTIONS="detect_leaks=1:abort_on_error=0", UBSAN_OPTIONS="print_stacktrace=1")
+    environment = dict(os.environ, ASAN_OPTIONS=ASAN_OPTIONS, UBSAN_OPTIONS="print_stacktrace=1")
     ending = supervise.run(supervise.Request(command, log, cpus, ENTRY_MIB, options.limit, options.deadline), environment)
     return ending._replace(why=f"killed by signal {-ending.status}") if ending.status < 0 else ending
 

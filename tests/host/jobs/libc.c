@@ -6,6 +6,7 @@
 #include <shoal/net_mounts.h>
 #include <stdarg.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 #define WRAPPED(name) __typeof__(name) __real_##name, __wrap_##name
@@ -20,6 +21,7 @@ WRAPPED(unlink);
 WRAPPED(fdopen);
 WRAPPED(chown);
 WRAPPED(fchown);
+WRAPPED(statvfs);
 WRAPPED(_exit);
 bool __real_path_is_shared(const char *path), __wrap_path_is_shared(const char *path);
 
@@ -68,6 +70,14 @@ static int fail_with(int error)
 {
     errno = error;
     return -1;
+}
+
+/* Each file system has 64 GiB and is half full, whatever the state of the host's disk. */
+int __wrap_statvfs(const char *, struct statvfs *space)
+{
+    *space = (struct statvfs){
+        .f_frsize = 4096, .f_blocks = 1 << 24, .f_bavail = 1 << 23, .f_files = 1 << 20, .f_ffree = 1 << 19};
+    return 0;
 }
 
 static const char *relative(const char *path)

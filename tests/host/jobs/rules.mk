@@ -11,5 +11,5 @@ HOST_FLAGS_jobs = -O0 -ffunction-sections -D_GNU_SOURCE -include tests/host/fuzz
   $(FAKE_KERNEL_FLAGS) -iquote user/servers/jobs $(CONTROL_INCLUDE) -idirafter user/libc/include
 HOST_NEEDS_jobs := $(IDL_STAMP)
 HOST_LIBS_jobs := -Wl,--gc-sections $(addprefix -Xlinker --wrap=,malloc calloc realloc \
-  open read write close unlink fdopen chown fchown usleep _exit pthread_create os_mutex_lock file_read file_write file_memory capture_load capture_save path_is_shared)
+  open read write close unlink fdopen chown fchown statvfs usleep _exit pthread_create os_mutex_lock file_read file_write file_memory capture_load capture_save path_is_shared)
 $(HOST_OUT)/jobs/obj/user/servers/jobs/main.o: HOST_FLAGS_jobs += -Dmain=server_main -Wno-missing-prototypes

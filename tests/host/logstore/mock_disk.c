@@ -67,10 +67,11 @@ static err_t make_durable(struct mock_disk *mock, uint64_t offset, uint32_t byte
     if (mock->late != NULL)
         mock_write(mock, mock->late_offset, mock->late, 4096);
     mock->late = NULL;
-    for (uint64_t s = offset / SECTOR_BYTES; s < (offset + bytes) / SECTOR_BYTES; s++) {
-        if (mock->dirty[s])
-            memcpy(mock->durable + s * SECTOR_BYTES, mock->cache + s * SECTOR_BYTES, SECTOR_BYTES);
-        mock->dirty[s] = 0;
+    const uint8_t *end = mock->dirty + (offset + bytes) / SECTOR_BYTES;
+    for (uint8_t *dirty = mock->dirty + offset / SECTOR_BYTES; (dirty = memchr(dirty, 1, (size_t)(end - dirty)));) {
+        const size_t at = (size_t)(dirty - mock->dirty) * SECTOR_BYTES;
+        memcpy(mock->durable + at, mock->cache + at, SECTOR_BYTES);
+        *dirty = 0;
     }
     mock->flushes++;
     return E_OK;
