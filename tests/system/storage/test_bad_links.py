@@ -1,4 +1,5 @@
 """/data with a cut link and with a paused node. The lease is long, so only the file server's own fences protect the files."""
+import json
 import threading
 
 import pytest
@@ -16,8 +17,10 @@ def run(cluster, node, command):
     return result.text.strip()
 
 
-def used_kib(cluster):
-    return int(run(cluster, 1, "df -k /data | tail -n 1").split()[2])
+def free_kib(cluster, node):
+    """Of one store. `df` shows the fullest, and a store behind a cut link misses deletions until the link returns."""
+    stores = json.loads(run(cluster, node, "fs status --json"))["stores"]
+    return next(store["free_bytes"] for store in stores if store["node"] == NUMBER[node]) // 1024
 
 
 def await_health(cluster):
@@ -39,6 +42,7 @@ def booted_cluster():
 @pytest.fixture
 def cluster(booted_cluster):
     await_health(booted_cluster)
+    run(booted_cluster, 1, f"raft transfer {NUMBER[1]}")  # so that no cut separates a node from the leader
     yield booted_cluster
     booted_cluster.heal()
 
@@ -91,12 +95,12 @@ def test_a_paused_writer_replaces_nothing_and_leaves_no_gap(cluster):
 def test_a_removed_file_stays_readable_behind_a_cut_link(cluster):
     """The second file shows when the reaper has passed."""
     run(cluster, 1, "seq 100000 > /data/open; seq 900000 > /data/closed")
-    before = used_kib(cluster)
+    before = free_kib(cluster, 1)
     finish = start(cluster, 2, 'f = io.open("/data/open") READY', 'print(#assert(f:read("a")))')
     cluster.cut(2, 3)
     cluster.wait_until(lambda: run(cluster, 3, "nodes").count(" up  ") == 2, f"node {NUMBER[2]} is not heard", HANG_S, pause_s=1)
     run(cluster, 3, "rm /data/open /data/closed")
-    cluster.wait_until(lambda: used_kib(cluster) < before - 2000, "the closed file is freed", HANG_S, pause_s=1)
+    cluster.wait_until(lambda: free_kib(cluster, 1) > before + 2000, "the closed file is freed", HANG_S, pause_s=1)
     assert finish() == ["588895"]
 
 
