@@ -45,7 +45,7 @@ CMOCKA_LINE = re.compile(r"^\[  (PASSED|FAILED)  \] (\d+) test\(s\)", re.M)
 RUN_LINE = re.compile(r"^run \w+$", re.M)
 CLUSTER_CPUS = 3 * host_budget.GUEST_CPUS
 ENTRY_MIB = 1024  # claimed until an entry uses more
-# To find a use after return, ASan takes stack frames in turn from a pool for each size. Pools of 64 KiB fit the CPU's cache.
+# To find a use after return, ASan takes stack frames in turn from pools. Small pools are faster, but miss late uses.
 ASAN_OPTIONS = "detect_leaks=1:abort_on_error=0:max_uar_stack_size_log=16"
 
 

@@ -18,7 +18,7 @@ def run(cluster, node, command):
 
 
 def free_kib(cluster, node):
-    """Of one store. `df` shows the fullest, and a store behind a cut link misses deletions until the link returns."""
+    """Reads one store, because `df` shows the fullest, and a store behind a cut link misses deletions."""
     stores = json.loads(run(cluster, node, "fs status --json"))["stores"]
     return next(store["free_bytes"] for store in stores if store["node"] == NUMBER[node]) // 1024
 
