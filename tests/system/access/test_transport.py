@@ -97,6 +97,16 @@ def test_a_user_forwards_a_port(cluster, tmp_path):
             tunnel.terminate()
 
 
+@pytest.mark.parametrize("probe", [b"", b"\n"])
+def test_a_probe_that_ends_at_once_is_greeted(cluster, probe):
+    """As `echo | nc HOST 22` does. Its input is there before the server has started."""
+    for _ in range(5):
+        with socket.create_connection(("127.0.0.1", cluster.forward(1, 22)), HANG_S) as connection:
+            connection.sendall(probe)
+            connection.shutdown(socket.SHUT_WR)
+            assert connection.makefile("rb").read().startswith(b"SSH-2.0")
+
+
 def test_one_address_cannot_take_all_connections(cluster):
     with contextlib.ExitStack() as stack:
         def greeting():

@@ -277,6 +277,7 @@ static bool handshake(ssh_session session, ssh_key host_key)
     ssh_set_server_callbacks(session, &callbacks);
     ssh_set_message_callback(session, on_message, NULL);
     ssh_set_auth_methods(session, SSH_AUTH_METHOD_PUBLICKEY);
+    ssh_set_fd_towrite(session); /* otherwise libssh reads first, and a client that ends at once gets no greeting */
     return ssh_handle_key_exchange(session) == SSH_OK;
 }
 
