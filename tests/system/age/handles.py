@@ -26,11 +26,19 @@ def processes(budget: Any) -> Iterator[Any]:
         yield from processes(child)
 
 
+def type_of(held: Any) -> str:
+    """Memory that has a pager counts as a cache."""
+    kind = str(held["type"].cast(gdb.lookup_type("enum object_type"))).removeprefix("OBJECT_").lower()
+    if kind == "memory" and held.cast(gdb.lookup_type("struct memory").pointer())["pager"]:
+        return "cache"
+    return kind
+
+
 def held_types(table: Any) -> Iterator[str]:
     for index in range(int(table["capacity"])):
         held = table["chunks"][index // HANDLE_CHUNK][index % HANDLE_CHUNK]["object"]
         if held:
-            yield str(held["type"].cast(gdb.lookup_type("enum object_type"))).removeprefix("OBJECT_").lower()
+            yield type_of(held)
 
 
 HANDLE_CHUNK = 64  # as in kernel/object.h

@@ -21,6 +21,8 @@ FINISHED_IN_TABLES = 1000  # SCHED_HISTORY_MAX
 MORE_HANDLES = 8
 # The file server keeps its workers and their buffers, up to a limit, so these follow its busiest moment.
 POOLED_HANDLES = {"fs thread": 16, "fs memory": 16}
+# It also keeps a cache for each file that it has lent, up to a limit that is not reached here. In each round, one node reads a new file.
+LENT_HANDLES = {"fs cache": ROUNDS // len(NODES)}
 MORE_BYTES = 256 << 10
 # What some servers may hold beside that.
 BOUNDED_BYTES = {
@@ -139,7 +141,7 @@ def grown(series, allowed):
 
 
 def more_handles(name):
-    return POOLED_HANDLES.get(name.partition(" on ")[0], MORE_HANDLES)
+    return (POOLED_HANDLES | LENT_HANDLES).get(name.partition(" on ")[0], MORE_HANDLES)
 
 
 def more_bytes(name):
