@@ -302,6 +302,26 @@ static void check_new_snapshot(void)
     OK(path_describe(on(READER), ".snapshots/new", &(struct file_attributes){0}));
 }
 
+/* The caches of closed and removed files stay, but their number follows the server's memory. */
+static void check_many_files(void)
+{
+    const uint64_t most = world.server_bytes / (64u << 10) + 1;
+    for (uint32_t i = 0; i < 2 * most; i++) {
+        struct opener o;
+        struct file_attributes attributes;
+        OK(write_file(on(WRITER), "passing", 0, pattern(i, 10)));
+        OK(opener_open(on(READER), "passing", OPEN_READ, 0, NO_FENCE, &o));
+        for (uint32_t tries = 0; !lent_files_grant(&o, HANDLE_NONE, &attributes); tries++) {
+            EXPECT(tries < 100);
+            pause_for(QUICK);
+            OK(stat_as(ALICE, "passing", &attributes));
+        }
+        OK(opener_close(&o));
+        OK(path_remove(on(WRITER), "passing", false));
+    }
+    EXPECT(on(READER)->lending->files.count == most);
+}
+
 void scenario_lending(void)
 {
     world.server_bytes = 16u << 20;
@@ -333,5 +353,6 @@ void scenario_lending(void)
     check_idle_time();
     check_new_epoch();
     check_new_snapshot();
+    check_many_files();
     OK(opener_close(&reader));
 }

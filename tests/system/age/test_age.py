@@ -21,7 +21,8 @@ FINISHED_IN_TABLES = 1000  # SCHED_HISTORY_MAX
 MORE_HANDLES = 8
 # The file server keeps its workers and their buffers, up to a limit, so these follow its busiest moment.
 POOLED_HANDLES = {"fs thread": 16, "fs memory": 16}
-# It also keeps a cache for each file that it has lent, up to a limit that is not reached here. In each round, one node reads a new file.
+# It also keeps a cache for each file that it has lent. In each round, one node reads a new file. These caches do not reach
+# their limit here, so the simulator's `lending` checks that.
 LENT_HANDLES = {"fs cache": ROUNDS // len(NODES)}
 MORE_BYTES = 256 << 10
 # What some servers may hold beside that.
