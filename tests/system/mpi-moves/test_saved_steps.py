@@ -6,6 +6,7 @@ import pytest
 from access_clients import ok
 from images import add_image
 from job_cluster import booted
+from limits import HANG_S
 from movable import await_checkpoints, await_moves, row, stop_all, waiting, without
 from mpi_images import PACKAGES, image_of
 
@@ -57,9 +58,11 @@ def finish(sh, job):
 
 
 def move(sh, job):
-    """Between nodes 2 and 3, since the test's shell is on node 1."""
+    """Between nodes 2 and 3, since the test's shell is on node 1. Under emulation, a move of Open MPI keeps two cores
+    busy for up to a minute and a half, so the usual limit is too short for a busy host."""
     node = 5 - sh.running(job, 1)[0]
-    sh(f"job move {job} {node}")
+    moved = sh.cluster.exec(1, f"job move {job} {node}", limit=3 * HANG_S)
+    assert moved.status == 0, moved
     return node
 
 
