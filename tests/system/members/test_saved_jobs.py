@@ -49,7 +49,7 @@ def test_a_job_goes_back_after_power_cuts(sh):
 
 
 def test_a_job_without_a_checkpoint_goes_back_to_its_start(sh):
-    """Until the next attempt has begun, `job logs` reports that the lost node's output is missing, with status 1."""
+    """Until the next attempt has begun, `job logs` may report that the lost node's output is missing, with status 1."""
     run = start(sh, 2, "--checkpoint 1h")
     with without(sh, run.victim()):
         run.until(lambda: "starts from the beginning" in sh(f"job logs {run.job}; true"), "the job starts again")

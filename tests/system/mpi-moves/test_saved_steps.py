@@ -58,8 +58,8 @@ def finish(sh, job):
 
 
 def move(sh, job):
-    """Between nodes 2 and 3, since the test's shell is on node 1. Under emulation, a move of Open MPI keeps two cores
-    busy for up to a minute and a half, so the usual limit is too short for a busy host."""
+    """The job moves between nodes 2 and 3, since the test's shell is on node 1. Under emulation, an Open MPI job can take
+    over a minute to move on an idle host, so the usual limit is too short for a busy one."""
     node = 5 - sh.running(job, 1)[0]
     moved = sh.cluster.exec(1, f"job move {job} {node}", limit=3 * HANG_S)
     assert moved.status == 0, moved
