@@ -1,5 +1,5 @@
 # make test-upgrade: builds each release from Git, and upgrades a cluster of it (test_release.py).
-RELEASES := 0.1 0.2 0.3 0.4 0.5 0.6 0.7
+RELEASES := 0.1 0.2 0.3 0.4 0.5 0.6 0.7 0.8
 RELEASE_COMMIT_0.1 := 51179c4
 RELEASE_COMMIT_0.2 := aaf531ed
 RELEASE_COMMIT_0.3 := 0e1898dd
@@ -7,9 +7,10 @@ RELEASE_COMMIT_0.4 := b16e23b2
 RELEASE_COMMIT_0.5 := 3d27df02
 RELEASE_COMMIT_0.6 := 97e32aef
 RELEASE_COMMIT_0.7 := 6a327e44
+RELEASE_COMMIT_0.8 := c7f23c96
 
-# A release was written for Debian's own compilers.
-MAKE_RELEASE = PATH=/usr/sbin:/usr/bin:/sbin:/bin tools/build/build.sh $(MAKE)
+# The releases before 0.8 were written for Debian's own compilers.
+MAKE_RELEASE = $(if $(filter-out 0.8,$*),PATH=/usr/sbin:/usr/bin:/sbin:/bin) tools/build/build.sh $(MAKE)
 
 # Each release fetches its own third-party source, because it may not build with the versions of today.
 $(BUILD)/release-%.stamp: | setup-test

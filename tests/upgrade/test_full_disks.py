@@ -87,7 +87,7 @@ class Writer:
                 running.result()
 
 
-@pytest.mark.parametrize("version", ["0.6", "0.7"])
+@pytest.mark.parametrize("version", ["0.6", "0.7", "0.8"])
 def test_nothing_is_lost(version, tmp_path):
     machines = {str(node): {"extra": [word for name, size in DISKS.items() for word in attach(tmp_path, f"{name}{node}", size)]}
                 for node in NODES}

@@ -13,7 +13,7 @@ from limits import HANG_S  # noqa: E402
 from shoalcluster.client import Cluster  # noqa: E402
 
 
-@pytest.mark.parametrize("version", ["0.1", "0.2", "0.3", "0.4", "0.5", "0.6", "0.7"])
+@pytest.mark.parametrize("version", ["0.1", "0.2", "0.3", "0.4", "0.5", "0.6", "0.7", "0.8"])
 def test_old_loaders_boot_the_default_image(version, tmp_path):
     build, disk = TOP / "build", tmp_path / "disk.img"
     subprocess.run([TOP / "tools/build/mkdisk.sh", disk, build / f"release-{version}/build/BOOTX64.EFI", build / "shoal.img",

@@ -13,7 +13,7 @@ from movable import finish, move_on, start  # noqa: E402
 from sdk_build import image_with  # noqa: E402
 
 
-@pytest.mark.parametrize("version", ["0.1", "0.2", "0.3", "0.4", "0.5", "0.6", "0.7"])
+@pytest.mark.parametrize("version", ["0.1", "0.2", "0.3", "0.4", "0.5", "0.6", "0.7", "0.8"])
 def test_old_programs_move(version, tmp_path):
     compiler = TOP / f"build/release-{version}/build/sdk/bin/shoal-cc"
     subprocess.run([compiler, "-s", TOP / "tests/upgrade/rover.c", "-o", tmp_path / "old"], check=True)

@@ -19,7 +19,7 @@ sys.path[:0] = [str(TOP / "tools"), str(TOP / "tests/system/support")]
 from limits import HANG_S  # noqa: E402
 from shoalcluster.client import Cluster  # noqa: E402
 
-LEVELS = {"0.1": 2, "0.2": 3, "0.3": 4, "0.4": 5, "0.5": 6, "0.6": 7, "0.7": 8}
+LEVELS = {"0.1": 2, "0.2": 3, "0.3": 4, "0.4": 5, "0.5": 6, "0.6": 7, "0.7": 8, "0.8": 9}
 NODES = (1, 2, 3)
 EXAMPLES = ("keys", "lock", "txn", "session", "watch", "election", "nodes")
 

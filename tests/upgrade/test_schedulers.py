@@ -37,7 +37,7 @@ def check_jobs(sh, name, *clients):
         sh.until(lambda: not any(n["tasks"] for n in sh.json("job nodes", node)), "the tasks have ended")  # noqa: B023
 
 
-@pytest.mark.parametrize("version", ["0.6", "0.7"])
+@pytest.mark.parametrize("version", ["0.6", "0.7", "0.8"])
 def test_every_runner_follows_every_scheduler(version):
     with released(version) as sh:
         sh("scontrol create PartitionName=ends Nodes=node[1,3]; run --job --hold --name held true")

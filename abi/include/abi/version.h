@@ -4,8 +4,8 @@
 #include <abi/types.h>
 
 #define SHOAL_RELEASE_OF(major, minor) ((major) << 16 | (minor))
-#define SHOAL_RELEASE                  SHOAL_RELEASE_OF(0u, 8u)
-#define SHOAL_RELEASE_TEXT             "0.8"
+#define SHOAL_RELEASE                  SHOAL_RELEASE_OF(0u, 9u)
+#define SHOAL_RELEASE_TEXT             "0.9"
 
 /* The program ABI: system calls, messages and their structures. It only grows, so a program that was built for version
  * N runs on every node whose version is N or higher. */

@@ -77,7 +77,7 @@
 #define LEVEL_KNOWN_PATHS      8u /* a task in an image opens files through a shared table, also after a move */
 #define LEVEL_PARTITION_GROUPS 8u /* a partition lists groups */
 
-/* Not yet released. */
+/* Release 0.8. */
 #define LEVEL_WRITE_TERMS     9u /* every file server obeys the term in an inode */
 #define LEVEL_STEP_AGENTS     9u /* every node has the agent that starts the ranks of a step */
 #define LEVEL_SAVED_TERMINALS 9u /* a checkpoint holds pseudo-terminals */
