@@ -350,6 +350,7 @@ void scenario_many_writers(void);
 void scenario_many_writers_on_a_small_node(void);
 void scenario_many_writers_on_small_disks(void);
 void scenario_relays(void);
+void scenario_retries(void);
 void scenario_full_roster(void);
 void scenario_clients(void);
 void scenario_thousand_nodes(void);

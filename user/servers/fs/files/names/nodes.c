@@ -1,10 +1,9 @@
 #include "files/names/nodes.h"
 #include "files/history/frozen.h"
+#include "files/names/ancestors.h"
 #include "files/names/birth.h"
 
 #include <layout/reserved.h>
-
-#define NESTING_MAX 4096u
 
 static struct view *view_of(const struct vfs *v)
 {
@@ -113,20 +112,12 @@ static err_t contains(const struct vfs *v, const struct vfs_node *outer, const s
                       bool *contains_out)
 {
     struct nodes *tree = v->tree;
-    struct inode *ancestor;
     if (id_is_alias(outer->id) || id_is_alias(inner->id))
         return E_READ_ONLY;
     tree->wants_order = true;
     if (!tree->has_order || !tree->view->uncached)
         return E_CONFLICT;
-    TRY(view_get(tree->view, inner->id, &ancestor));
-    for (uint32_t depth = 0; ancestor->links.bytes && ancestor->value->id != outer->id; depth++) {
-        if (depth == NESTING_MAX)
-            return E_CONFLICT;
-        TRY(view_get(tree->view, ((const struct link *)ancestor->links.at)->directory, &ancestor));
-    }
-    *contains_out = ancestor->value->id == outer->id;
-    return E_OK;
+    return ancestors_include(tree->view, tree->ancestors, inner->id, outer->id, contains_out);
 }
 
 struct vfs nodes_vfs(struct nodes *tree, uint32_t user, const struct file_ids *ids)

@@ -11,6 +11,7 @@ struct nodes {
     /* To compare two directories' places, an attempt must have read RENAME_REGISTER first, and no cached inode. Any
      * other gets E_CONFLICT. */
     bool has_order, wants_order;
+    struct array *ancestors; /* for that comparison; see ancestors.h */
 };
 
 struct vfs nodes_vfs(struct nodes *tree, uint32_t user, const struct file_ids *ids);

@@ -36,6 +36,7 @@ struct path_request {
     uint64_t link;                 /* of the entry that was looked up */
     struct opening *opening;       /* NULL unless it is an open */
     struct naming change;
+    struct array ancestors;
     uint64_t linked;              /* the open file that is to get a name */
     struct name_change *observed; /* NULL: nothing is watched */
 };
@@ -336,7 +337,7 @@ static err_t link_step(struct view *view, void *context)
 static err_t rename_step(struct view *view, void *context)
 {
     struct path_request *r = context;
-    struct nodes tree = {view, r->wants_order, r->wants_order};
+    struct nodes tree = {view, r->wants_order, r->wants_order, &r->ancestors};
     const struct vfs v = nodes_vfs(&tree, r->caller->user, r->caller->ids);
     struct vfs_pair pair;
     struct slot from, to;
@@ -390,6 +391,7 @@ static err_t run(struct fs *fs, err_t (*step)(struct view *, void *), struct pat
         err = run_observed(fs, step, r);
     else
         err = view_run(fs, step, r);
+    array_free(&r->ancestors);
     fs->naming->end(&r->change, err, !err && r->is_new ? r->found->id : 0);
     if (r->found && inode)
         inode_decode(r->found, inode);
