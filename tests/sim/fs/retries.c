@@ -76,10 +76,26 @@ static void rename_into_a_stored_cycle(void)
     EXPECT_ERROR(move(2, VFS_ROOT, below_cycle, "moved"), E_CORRUPT);
 }
 
+/* Only damage can delete an inode before its entry. The newest entry of a directory also records the birth. */
+static void use_an_entry_without_its_inode(void)
+{
+    struct inode inode;
+    struct file_attributes attributes;
+    const uint64_t id = make_below(make_below(VFS_ROOT, "damaged"), "newest");
+    OK(inode_read(on(1), id, &inode));
+    inode.fields.header.type = RECORD_NONE;
+    OK(inode_swap(on(1), &inode, HOUSEKEEPING, NULL));
+    value_drop(inode.value);
+    EXPECT_ERROR(path_describe(on(2), "damaged/newest", &attributes), E_CORRUPT);
+    OK(path_remove(on(2), "damaged/newest", true));
+    OK(make_directory(on(2), "damaged/newest"));
+}
+
 void scenario_retries(void)
 {
     start_cluster(3, 64 << 20, false);
     rename_in_a_deep_tree();
     world.may_lose_data = true;
     rename_into_a_stored_cycle();
+    use_an_entry_without_its_inode();
 }

@@ -49,12 +49,23 @@ static err_t complete(struct fs *fs, const struct inode *shard)
     return err == E_CONFLICT ? E_OK : err;
 }
 
+/* After complete(). E_GONE: the inode has been deleted although its birth remains, which is damage. */
+static err_t require_born(struct view *view, const struct inode *shard)
+{
+    struct inode *inode;
+    const err_t err = view_get_in(view, shard->value->snapshot, birth_inode(shard), &inode);
+    if (err == E_GONE && !shard->value->snapshot)
+        TRY(check_birth_remains(&(struct question){view->fs, shard}));
+    return err;
+}
+
 err_t birth_get(struct view *view, const struct inode *shard, uint64_t id, struct inode **inode)
 {
     err_t err = view_get_in(view, shard ? shard->value->snapshot : 0, id, inode);
     if (err != E_GONE || !view->uncached || !shard || !id || birth_inode(shard) != id)
         return err;
     TRY(complete(view->fs, shard));
+    TRY(require_born(view, shard));
     return E_CONFLICT;
 }
 
