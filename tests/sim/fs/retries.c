@@ -61,6 +61,22 @@ static void rename_in_a_deep_tree(void)
         pause_for(NS_PER_MS);
 }
 
+static bool has_waiter(uint32_t count)
+{
+    return count > 0;
+}
+
+/* The move of a directory always takes a second attempt. */
+static void leave_during_a_rename(void)
+{
+    struct file_attributes attributes;
+    EXPECT_ERROR((path_rename)(on(1), &(struct caller){.reply = {has_waiter, 0}}, "moved", "other/moved"),
+                 E_INTERRUPTED);
+    EXPECT_ERROR(path_describe(on(2), "other/moved", &attributes), E_NO_ENTRY);
+    OK((path_rename)(on(1), &(struct caller){.reply = {has_waiter, 1}}, "moved", "other/moved"));
+    OK(path_rename(on(2), "other/moved", "moved"));
+}
+
 /* Only damage can make a directory its own ancestor. */
 static void rename_into_a_stored_cycle(void)
 {
@@ -95,6 +111,7 @@ void scenario_retries(void)
 {
     start_cluster(3, 64 << 20, false);
     rename_in_a_deep_tree();
+    leave_during_a_rename();
     world.may_lose_data = true;
     rename_into_a_stored_cycle();
     use_an_entry_without_its_inode();

@@ -18,6 +18,13 @@ static err_t proxy_of(const struct inode *inode, uint32_t user, handle_t socket,
     return NAMES_CALL(special_proxy, user, &a, sizeof a, socket, proxy_out);
 }
 
+/* Also for a caller that has gone. */
+static void take_back(struct caller caller, const char *path)
+{
+    caller.reply = (struct awaited_reply){0};
+    (void)path_remove(&the_fs, &caller, path, false);
+}
+
 err_t special_make(const struct caller *caller, const char *path, const struct directory_make_at_in *in)
 {
     struct inode inode = {0};
@@ -28,7 +35,7 @@ err_t special_make(const struct caller *caller, const char *path, const struct d
     if (!err && in->kind == FILE_SOCKET && in->endpoint) {
         err = proxy_of(&inode, caller->user, in->endpoint, &proxy);
         if (err)
-            (void)path_remove(&the_fs, caller, path, false);
+            take_back(*caller, path);
         else
             os_handle_close(proxy);
     }

@@ -129,7 +129,7 @@ static err_t advance_step(struct view *view, void *context)
 err_t path_advance(struct fs *fs, const struct caller *caller, const struct vfs_path *path, uint64_t top,
                    struct vfs_stop *stop)
 {
-    return view_run(fs, advance_step, &(struct advance){caller, path, top, stop});
+    return view_run_for(fs, caller->reply, advance_step, &(struct advance){caller, path, top, stop});
 }
 
 static err_t entry_step(struct view *view, void *context)
@@ -373,7 +373,7 @@ static err_t run_observed(struct fs *fs, err_t (*step)(struct view *, void *), s
 {
     struct name_change change = {0};
     r->observed = &change;
-    const err_t err = view_run(fs, step, r);
+    const err_t err = view_run_for(fs, r->caller->reply, step, r);
     r->observed = NULL;
     if (!err && r->is_new)
         change.event.file.id = r->found->id;
@@ -390,7 +390,7 @@ static err_t run(struct fs *fs, err_t (*step)(struct view *, void *), struct pat
     if (fs->observer && !r->move)
         err = run_observed(fs, step, r);
     else
-        err = view_run(fs, step, r);
+        err = view_run_for(fs, r->caller->reply, step, r);
     array_free(&r->ancestors);
     fs->naming->end(&r->change, err, !err && r->is_new ? r->found->id : 0);
     if (r->found && inode)

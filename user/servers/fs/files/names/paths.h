@@ -15,6 +15,7 @@ struct caller {
     bool keeps_target;                /* a rename replaces nothing */
     struct writer writer;
     const struct file_ids *ids; /* as in struct vfs */
+    struct awaited_reply reply;
 };
 
 /* An entry that an undo renames or removes, if it still has this link and its inode this token. */

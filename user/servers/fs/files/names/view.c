@@ -302,8 +302,8 @@ static void view_end(struct view *view)
     array_free(&view->buffers);
 }
 
-static err_t repeat(struct fs *fs, struct queue_places *places, err_t (*operation)(struct view *, void *),
-                    void *context)
+static err_t repeat(struct fs *fs, struct queue_places *places, struct awaited_reply reply,
+                    err_t (*operation)(struct view *, void *), void *context)
 {
     uint32_t lease = fs->lease->tenure;
     struct retry retry = WHILE_CONFLICTS;
@@ -314,6 +314,8 @@ static err_t repeat(struct fs *fs, struct queue_places *places, err_t (*operatio
         view_end(&view);
         if (err != E_CONFLICT && err != E_GONE)
             return err;
+        if (reply.is_wanted && !reply.is_wanted(reply.handle))
+            return E_INTERRUPTED;
         if (err == E_GONE)
             dangling++;
         if (view.committed) /* a preparatory step, such as a split, has met no rival */
@@ -340,9 +342,14 @@ static err_t await_volume(struct fs *fs)
 
 err_t view_run(struct fs *fs, err_t (*operation)(struct view *, void *), void *context)
 {
+    return view_run_for(fs, (struct awaited_reply){0}, operation, context);
+}
+
+err_t view_run_for(struct fs *fs, struct awaited_reply reply, err_t (*operation)(struct view *, void *), void *context)
+{
     struct queue_places places = {0};
     TRY(await_volume(fs));
-    const err_t err = repeat(fs, &places, operation, context);
+    const err_t err = repeat(fs, &places, reply, operation, context);
     queues_leave(fs, &places);
     return err;
 }

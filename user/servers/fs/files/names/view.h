@@ -16,8 +16,16 @@ struct view {
     struct array buffers;
 };
 
+/* The call of a program that an operation serves. Zeroed, there is none. */
+struct awaited_reply {
+    bool (*is_wanted)(uint32_t handle);
+    uint32_t handle;
+};
+
 /* Repeats the operation while it ends in E_CONFLICT, or rests on stale inodes. */
 err_t view_run(struct fs *fs, err_t (*operation)(struct view *, void *), void *context);
+/* The same, but only while the reply is wanted. E_INTERRUPTED: it is not, and the operation has had no effect. */
+err_t view_run_for(struct fs *fs, struct awaited_reply reply, err_t (*operation)(struct view *, void *), void *context);
 
 /* The same id gives the same object, which the operation may change. It lives as long as the attempt. */
 err_t view_get(struct view *view, uint64_t id, struct inode **inode);

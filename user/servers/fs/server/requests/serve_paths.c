@@ -20,10 +20,16 @@ static err_t locate(const struct request *r, handle_t directory, const char **te
     return E_OK;
 }
 
+static struct caller caller_of(const struct request *r)
+{
+    return (struct caller){.user = badge_user(r->badge), .ids = vfs_ids_of(r), .reply = {reply_wanted, r->reply}};
+}
+
 static err_t reader_of(const struct request *r, handle_t directory, const char **path, bool follows,
                        struct caller *caller)
 {
-    *caller = (struct caller){.user = badge_user(r->badge), .follows = follows, .ids = vfs_ids_of(r)};
+    *caller = caller_of(r);
+    caller->follows = follows;
     return locate(r, directory, path, &caller->start, &caller->is_confined);
 }
 
@@ -91,7 +97,8 @@ static err_t on_reopen(struct request *r, const struct directory_reopen_in *in, 
     badge_release(badge); /* the request's handle keeps it */
     if (file->inode.fields.header.type != FILE_REGULAR)
         return E_NOT_SUPPORTED;
-    struct caller caller = {.user = badge_user(r->badge), .start = file->id, .ids = vfs_ids_of(r)};
+    struct caller caller = caller_of(r);
+    caller.start = file->id;
     TRY(request_writer(r, &caller.writer));
     TRY(bind_open(r, in->opened, &caller, "", in->flags, 0, &opener));
     out->kind = FILE_REGULAR;
@@ -106,7 +113,7 @@ err_t directory_walk(struct request *r, struct vfs_path *path, uint64_t top, str
     stop_out->head[0] = 0;
     if (path->start == VFS_ROOT)
         TRY(path_below_mount(path->text, &path->text));
-    const struct caller caller = {.user = badge_user(r->badge), .ids = vfs_ids_of(r)};
+    const struct caller caller = caller_of(r);
     if (*path->text)
         return path_advance(&the_fs, &caller, path, top, stop_out);
     return E_OK;
@@ -209,7 +216,7 @@ static err_t on_link_file(struct request *r, const struct directory_link_file_in
 {
     const char *to = in->path;
     const uint64_t badge = vfs_badge_of(r, in->file);
-    struct caller caller = {.user = badge_user(r->badge), .ids = vfs_ids_of(r)};
+    struct caller caller = caller_of(r);
     TRY(request_writer(r, &caller.writer));
     TRY(bind_check_change(r, in->directory, to, false, E_EXISTS, E_READ_ONLY));
     if (bind_of(r, in->file, "") & OPEN_BIND_READ_ONLY)
