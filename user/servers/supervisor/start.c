@@ -206,11 +206,29 @@ static bool prerequisites_met(const struct manifest *m)
     return (!m->names || published_find("names")) && (m->terminal[0] == 0 || published_find(m->terminal));
 }
 
+static void back_off(struct instance *instance)
+{
+    bool steady = now_ns() - instance->started_ns >= STEADY_NS;
+    instance->backoff_ms = instance->backoff_ms == 0 || steady ? BACKOFF_FIRST_MS : instance->backoff_ms * 2;
+    if (instance->backoff_ms > BACKOFF_MOST_MS)
+        instance->backoff_ms = BACKOFF_MOST_MS;
+    instance->restart_ns = now_ns() + instance->backoff_ms * 1000000;
+    instance->state = INSTANCE_BACKING_OFF;
+}
+
+/* A program that has run before can run again, and its clients wait for that. Only a device may be gone. */
+static bool may_start_later(const struct instance *instance, err_t err)
+{
+    return instance->restarts && (instance->device == NO_DEVICE || err == E_NO_MEMORY);
+}
+
 static void instance_fail(struct instance *instance, err_t err, const char *why)
 {
     base_format(instance->progress, sizeof instance->progress, "cannot be started: %s%s%s", os_error_text(err),
                 why ? ": " : "", why ? why : "");
     os_log_error("supervisor: %s (%s) %s", instance->name, instance->manifest->program, instance->progress);
+    if (may_start_later(instance, err))
+        return back_off(instance);
     instance->state = INSTANCE_FAILED;
     published_drop((uint32_t)(instance - supervisor.instances)); /* who waits for what it would have offered hears so */
 }
@@ -224,11 +242,11 @@ void instance_try_start(uint32_t index)
         return;
     instance->progress[0] = 0;
     err_t err = instance_start(index, &why);
+    instance->started_ns = now_ns();
     if (err)
         return instance_fail(instance, err, why);
     instance->state = INSTANCE_RUNNING;
     instance->silent_starts++;
-    instance->started_ns = now_ns();
 }
 
 void instances_try_start(void)
@@ -236,6 +254,7 @@ void instances_try_start(void)
     for (uint32_t i = 0; i < supervisor.instance_count; i++)
         if (supervisor.instances[i].state == INSTANCE_WAITING)
             instance_try_start(i);
+    instances_wake(); /* one may have backed off */
 }
 
 /* ---- ending ---- */
@@ -284,14 +303,9 @@ static enum log_severity severity_of_end(const struct process_info *info)
     return info->cause == EXIT_EXITED && info->code == 0 ? LOG_SEVERITY_INFO : LOG_SEVERITY_WARNING;
 }
 
-static void back_off(struct instance *instance, enum log_event event, enum log_severity severity)
+static void restart_later(struct instance *instance, enum log_event event, enum log_severity severity)
 {
-    bool steady = now_ns() - instance->started_ns >= STEADY_NS;
-    instance->backoff_ms = instance->backoff_ms == 0 || steady ? BACKOFF_FIRST_MS : instance->backoff_ms * 2;
-    if (instance->backoff_ms > BACKOFF_MOST_MS)
-        instance->backoff_ms = BACKOFF_MOST_MS;
-    instance->restart_ns = now_ns() + instance->backoff_ms * 1000000;
-    instance->state = INSTANCE_BACKING_OFF;
+    back_off(instance);
     instance->restarts++;
     os_log_event(event, severity, "supervisor: %s ended: %s; starting it again in %u ms", instance->name,
                  instance->last_end, (unsigned)instance->backoff_ms);
@@ -325,7 +339,7 @@ void instance_ended(uint32_t index)
     if (instance->device != NO_DEVICE && info.cause == EXIT_EXITED && info.code == DRIVER_EXIT_UNUSED)
         instance->last_end[0] = 0; /* its progress text gives the reason */
     else if (restart == RESTART_ALWAYS || (restart == RESTART_ON_FAILURE && failed))
-        back_off(instance, event_of_end(&info), failed ? severity_of_end(&info) : LOG_SEVERITY_WARNING);
+        restart_later(instance, event_of_end(&info), failed ? severity_of_end(&info) : LOG_SEVERITY_WARNING);
     else
         os_log_event(event_of_end(&info), severity_of_end(&info), "supervisor: %s ended: %s", instance->name,
                      instance->last_end);
