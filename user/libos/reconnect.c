@@ -34,13 +34,20 @@ static err_t ask_cluster(handle_t cluster, uint64_t deadline, handle_t *service_
     return os_node_processes(cluster, deadline, status.node, service_out);
 }
 
+/* The supervisor itself waits for as long as the server can still come. */
+static err_t ask_supervisor(uint64_t deadline, handle_t *service_out)
+{
+    const err_t err = os_lookup("process", deadline, service_out);
+    return err == E_NOT_FOUND ? E_NOT_SUPPORTED : err;
+}
+
 /* A program that another node has started has that node's names. */
 static err_t look_up(uint64_t deadline, handle_t *service_out)
 {
     const handle_t names = os_startup_handle(STARTUP_NAMES), cluster = os_startup_handle(STARTUP_CLUSTER);
     struct handle_info info;
     if (os_startup_handle(STARTUP_SUPERVISOR))
-        return os_lookup("process", deadline, service_out);
+        return ask_supervisor(deadline, service_out);
     if (os_endpoint_is_alive(names) && os_handle_info(names, &info) == E_OK && !info.remote)
         return names_open(names, deadline, OPEN_READ | OPEN_WRITE, 0, "/svc/process", service_out, NULL, NULL);
     if (!os_endpoint_is_alive(cluster))
