@@ -31,6 +31,8 @@ static err_t reach(uint32_t node, handle_t *server_out)
         return E_NOT_DELIVERED;
     if (n->is_silent)
         return E_TIMED_OUT;
+    if (world.now_ns < n->restarts_until_ns)
+        return E_NOT_FOUND;
     n->heard_ns = world.now_ns;
     return E_OK;
 }
@@ -185,7 +187,6 @@ err_t cluster_jobs_server(handle_t s, uint64_t d, uint32_t node, handle_t *out) 
 err_t os_spawn_service(uint64_t d, handle_t *out) { return reach(0, out); }
 err_t os_node_processes(handle_t s, uint64_t d, uint32_t node, handle_t *out) { return reach(node, out); }
 err_t jobs_stacks(handle_t s, uint64_t d, uint64_t job, bool all, handle_t a, handle_t *control, handle_t *report) { *report = s; return E_OK; }
-err_t node_processes(uint32_t node, handle_t *out) { return reach(node, out); }
 err_t node_stopped(handle_t s, uint64_t d, bool *stopped, bool *leaving) { *leaving = world.nodes[s].is_leaving; return E_OK; }
 err_t process_number(handle_t s, uint64_t d, uint64_t kernel_id, uint64_t *id) { *id = kernel_id + 100; return E_OK; }
 err_t process_services(handle_t s, uint64_t d, uint32_t at, uint32_t *next, void *rows, uint32_t room, uint32_t *bytes) { *bytes = 0; return E_OK; }

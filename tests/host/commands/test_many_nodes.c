@@ -184,6 +184,19 @@ static void disks_lines_and_holders_of_high_nodes_are_found(void)
     CHECK_EQUAL(world.pages_read, 2);
 }
 
+static void only_work_waits_long_for_a_process_server(void)
+{
+    handle_t service;
+    world_begin(3, 3);
+    const uint64_t back_ns = world.now_ns + 600 * SECOND_NS;
+    world.nodes[2].restarts_until_ns = world.now_ns + SECOND_NS;
+    world.nodes[3].restarts_until_ns = back_ns;
+    CHECK_STRING(holder_text(PROCESS_ID(2, 7)), "2.107");
+    CHECK_STRING(holder_text(PROCESS_ID(3, 7)), "3.?");
+    CHECK(world.now_ns < back_ns);
+    CHECK_EQUAL(node_processes(3, &service), E_OK);
+}
+
 static void status_groups_its_warnings(void)
 {
     world_begin(1000, 5);
@@ -288,6 +301,7 @@ int main(void)
     RUN_ALONE(processes_are_listed_in_order_after_one_timeout);
     RUN_ALONE(stack_readers_start_after_one_timeout);
     RUN_ALONE(disks_lines_and_holders_of_high_nodes_are_found);
+    RUN_ALONE(only_work_waits_long_for_a_process_server);
     RUN_ALONE(status_groups_its_warnings);
     RUN_ALONE(a_reboot_heeds_high_voters_and_stores_and_asks_no_others);
     RUN_ALONE(all_nodes_save_their_tasks_before_a_power_off);

@@ -16,6 +16,7 @@ struct mock_node {
     uint32_t role, image, boots, asked, powered_off, evacuations, kills;
     uint64_t gone_ns, back_ns; /* of its last reboot */
     uint64_t heard_ns, busy_until_ns;
+    uint64_t restarts_until_ns; /* it is up, and offers no server */
     int64_t ahead_ns;
     const char *obstacle;
     bool runs_account;

@@ -305,3 +305,22 @@ int raft_run(int argc, char **argv)
     fwrite(text, 1, length, stdout);
     return 0;
 }
+
+/* A node that is up and has no process server is restarting it. */
+err_t node_processes_until(uint32_t node, uint64_t deadline, handle_t *service)
+{
+    enum { PAUSE_US = 100000 };
+    for (struct cluster_node row;; usleep(PAUSE_US)) {
+        const err_t err = control_process_service(control(), node, service);
+        if ((err != E_NOT_FOUND && err != E_GONE) || control_node_read(control()->cluster, soon(), node, &row) ||
+            row.state != CLUSTER_NODE_UP)
+            return err;
+        if (shoal_now_ns() >= deadline)
+            return E_TIMED_OUT;
+    }
+}
+
+err_t node_processes(uint32_t node, handle_t *service)
+{
+    return node_processes_until(node, DEADLINE_NEVER, service);
+}

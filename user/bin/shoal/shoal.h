@@ -55,9 +55,10 @@ const char *node_error_text(uint32_t node,
 const char *waiting_text(const struct cluster_status *s); /* s->waiting as a clause */
 /* Prints the heading and the nonzero counters, without a newline. Returns false if all are zero. */
 bool show_refused_frames(const struct cluster_status *s, const char *heading);
-
-/* spawning.c: the process service of a node; the own one needs no cluster. */
+/* The process service of a node; the own one needs no cluster. Both wait while a node that is up restarts that server.
+ * Work waits for as long as that takes, and a query has a deadline. */
 err_t node_processes(uint32_t node, handle_t *service);
+err_t node_processes_until(uint32_t node, uint64_t deadline, handle_t *service);
 
 /* departure.c: `nodes drain` and `nodes remove`. */
 command_run departure_run, encrypt_run;

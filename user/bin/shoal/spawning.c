@@ -343,17 +343,3 @@ int allow_run(int argc, char **argv)
                126;
     return run_narrowed(narrowed, wanted, parsed.operands + classes);
 }
-
-/* ---- other nodes ---- */
-
-/* A node that is up and has no process server is restarting it. */
-err_t node_processes(uint32_t node, handle_t *service)
-{
-    enum { PAUSE_US = 100000 };
-    for (struct cluster_node row;; usleep(PAUSE_US)) {
-        const err_t err = control_process_service(control(), node, service);
-        if ((err != E_NOT_FOUND && err != E_GONE) || control_node_read(control()->cluster, soon(), node, &row) ||
-            row.state != CLUSTER_NODE_UP)
-            return err;
-    }
-}

@@ -27,7 +27,7 @@ static err_t number_of(uint32_t node, uint64_t kernel_id, uint64_t *id_out)
     if (node > CLUSTER_NODES_MAX || nodes[node].silent)
         return E_NOT_DELIVERED;
     if (!nodes[node].service)
-        err = node_is_up(node) ? node_processes(node, &nodes[node].service) : E_NOT_DELIVERED;
+        err = node_is_up(node) ? node_processes_until(node, soon(), &nodes[node].service) : E_NOT_DELIVERED;
     if (!err)
         err = process_number(nodes[node].service, soon(), kernel_id, id_out);
     nodes[node].silent = err && err != E_NOT_FOUND;

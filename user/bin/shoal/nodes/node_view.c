@@ -20,7 +20,7 @@ bool node_view_open(const char *node, struct node_view *view)
     }
     err_t err;
     if (node)
-        err = node_processes(number, &view->server);
+        err = node_processes_until(number, node_view_deadline(), &view->server);
     else
         err = os_spawn_service(node_view_deadline(), &view->server);
     if (!err)
