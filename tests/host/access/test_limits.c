@@ -1,8 +1,11 @@
 /* The limits on connections and on helper processes. */
+#include "access.h"
 #include "connections/admission.h"
 #include "http/protocol/proxies.h"
+#include "http/protocol/tls.h"
 #include "world.h"
 
+#include <idl/socket.h>
 #include <sched.h>
 #include <semaphore.h>
 
@@ -147,6 +150,41 @@ static void test_an_owner_gets_half_of_the_helpers_and_admins_their_own(void)
     CHECK(helper_reserve(&requests[2][0]));
 }
 
+static uint64_t paused_us;
+static unsigned accepts;
+
+static void stay_connected(void)
+{
+    CHECK_EQUAL(sem_wait(&hang_up), 0);
+}
+
+int usleep(useconds_t us)
+{
+    paused_us += us;
+    return 0;
+}
+
+bool tls_configure(void)
+{
+    return true;
+}
+
+err_t socket_accept(handle_t socket, uint64_t deadline, handle_t *connection_out, uint32_t *ipv4_out,
+                    uint32_t *port_out)
+{
+    return ++accepts > 10 ? E_GONE : E_NO_MEMORY;
+}
+
+/* The server does not exit while it has a connection. That one stays open, so this test is the last. */
+static void test_a_failing_accept_is_not_repeated_at_once(void)
+{
+    world->memory_bytes = 1u << 30;
+    before_last_part = stay_connected;
+    CHECK_EQUAL(https_main(0, NULL), 0);
+    CHECK_EQUAL(accepts, 11);
+    CHECK(paused_us >= 10 * 10000);
+}
+
 int main(void)
 {
     world_reset();
@@ -157,5 +195,6 @@ int main(void)
     RUN(test_arrivals_are_limited_by_address_and_in_all);
     RUN(test_a_proxy_has_only_the_limits_of_all);
     RUN(test_an_owner_gets_half_of_the_helpers_and_admins_their_own);
+    RUN(test_a_failing_accept_is_not_repeated_at_once);
     return 0;
 }

@@ -12,9 +12,11 @@
 #include <os/syscall.h>
 #include <signal.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #define CONNECTION_BYTES ((1u << 20) / 5 * 4)
 #define EXIT_AFTER_MS    120000u
+#define ACCEPT_PAUSE_US  100000u
 
 static struct admission admission = ADMISSION("https", "HTTPS connections", CONNECTION_BYTES, 50, 250);
 
@@ -80,5 +82,7 @@ int https_main(int argc, char **argv)
             admit(socket, peer);
         else if (err == E_GONE || admission_is_idle(&admission))
             return 0;
+        else if (err != E_TIMED_OUT) /* the connection stays queued, so the next call would fail at once too */
+            usleep(ACCEPT_PAUSE_US);
     }
 }
