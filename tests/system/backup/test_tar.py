@@ -142,8 +142,7 @@ def test_padding_may_follow_compressed_data(sh):
 
 
 # Release 0.5 extracts these with the status 0. Each has its warning.
-ACCEPTED = {"no end mark": (PLAIN[:2560], "no end mark"), "half an end mark": (PLAIN[:3072], "no end mark"),
-            "device": (archive_of({"name": "null", "type": tarfile.CHRTYPE})[:512] + PLAIN, "device files"),
+ACCEPTED = {"device": (archive_of({"name": "null", "type": tarfile.CHRTYPE})[:512] + PLAIN, "device files"),
             "negative id": (archive_of({"name": "a", "uid": -2}, {"name": "b"}, format=tarfile.GNU_FORMAT), ""),
             "link with a size": (archive_of({"name": "a"}, {**link("b", "a", tarfile.LNKTYPE), "size": 1, "mtime": 0.5}), "")}
 
@@ -155,8 +154,15 @@ def test_an_unusual_archive_is_extracted(sh, kind):
     assert ok(done) == "a\nb\n" and warning in done.stderr.decode()
 
 
+@pytest.mark.parametrize("size, names", [(1536, b"a\n"), (2560, b"a\nb\n"), (3072, b"a\nb\n")])
+def test_an_archive_without_its_end_mark_is_extracted_and_fails(sh, size, names):
+    done = sh("tar -x || echo $?; ls", PLAIN[:size])
+    assert done.stdout == b"1\n" + names and b"no end mark" in done.stderr
+
+
 def test_a_listing_finds_a_cut_in_the_data_that_it_skips(sh):
-    assert ok(sh("head -c 300k /dev/zero >a; tar -cf t a; truncate -s 307712 t; tar -tf t")) == "a\n"
+    assert ok(sh("head -c 300k /dev/zero >a; tar -cf t a; truncate -s 308736 t; tar -tf t")) == "a\n"
+    assert "no end mark" in refusal(sh("truncate -s 307712 t; tar -tf t"))
     assert "Truncated" in refusal(sh("truncate -s 200K t; tar -tf t"))
     assert "at byte 204800: Truncated" in refusal(sh("cat t | tar -t"))
 

@@ -150,7 +150,8 @@ static void read_member(void)
         print_data();
 }
 
-/* Some writers omit the mark, and other readers accept that. libarchive also stops at a single block of zeros. */
+/* Only the mark tells a whole archive from one that was cut between two members. libarchive needs none, and also stops
+ * at a single block of zeros. */
 static void check_end_mark(void)
 {
     const la_int64_t end = archive_filter_bytes(archive, 0);
@@ -158,7 +159,7 @@ static void check_end_mark(void)
         return;
     if (end != stream_position())
         fail_to_read(NULL);
-    warnx("the archive has no end mark, so it may be truncated");
+    complain("the archive has no end mark, so it may be truncated");
 }
 
 void read_archive(void)
