@@ -12,7 +12,7 @@ from shoalcluster import gpt
 
 SHORT_STOP_S = 0.02
 OLDER_S = 6.0  # each node says once a second how far it is, and every 2 s that is logged; an older image is known by it
-MEMBER_CHANGES = (("demote", "promote"), ("drain", "undrain"), ("remove", "add"))
+MEMBER_CHANGES = (("demote", "promote"), ("drain --no-wait", "undrain"), ("remove", "add"))
 SERVICES = ("net", "logstore", "virtio_net0", "virtio_blk0")
 
 

@@ -146,6 +146,14 @@ def test_failures_retries_and_timeouts(sh):
     assert "timed out" in sh("run --job --wait --timeout 100ms sleep 1000", status=1)
 
 
+def test_a_drain_in_a_script_outlasts_a_long_task(sh):
+    """The task runs for longer than the 20 s after which release 0.8 returns."""
+    sh("run --job --name long --node 3 'sleep 25; touch /data/long.ended'")
+    sh.running("long", 1)
+    sh("nodes drain --keep-data 3 && rm /data/long.ended && nodes undrain 3")
+    sh.all_ready()
+
+
 def test_services_scale_drain_and_yield(sh):
     sh("run --job --name web --restart always --cpu 0.5 sleep 1000; job scale web 3")
     assert sh.running("web", 3) == [1, 2, 3]

@@ -124,8 +124,6 @@ int kill_jobs(char **words);
 int await_idle_node(uint32_t node);
 /* The same, and stops the tasks of services that cannot run elsewhere until the node is undrained. */
 int await_node_for_reboot(uint32_t node);
-/* The same for `nodes drain`: with a time limit unless the command was typed at a terminal. */
-int await_drain(uint32_t node);
 
 /* locks.c */
 struct shoal_hold;

@@ -6,8 +6,7 @@
 
 #define POLL_MS        250u
 #define OBSTACLE_POLLS 8u
-#define NEWS_MS        1000u  /* for the scheduler's node to learn of the drain */
-#define SCRIPT_MS      20000u /* scripts for release 0.1 rely on `nodes drain` to return while endless jobs run */
+#define NEWS_MS        1000u /* for the scheduler's node to learn of the drain */
 
 struct obstacles {
     uint32_t node;
@@ -44,8 +43,8 @@ static uint32_t obstacles_on(uint32_t node, bool prints)
     return o.count;
 }
 
-/* Returns an exit status. Reaching the deadline gives a warning and status 0. */
-static int await_idle_until(uint32_t number, uint64_t deadline, bool evicts)
+/* Returns an exit status. */
+static int await_idle(uint32_t number, bool evicts)
 {
     static struct control_job_nodes nodes; /* each poll reuses the rows */
     uint64_t informed_at = os_deadline_ms(NEWS_MS);
@@ -60,11 +59,6 @@ static int await_idle_until(uint32_t number, uint64_t deadline, bool evicts)
         if (evicts)
             (void)control_node_evict(control(), number); /* a scheduler of release 0.2 cannot */
         const char *tasks = node->tasks == 1 ? "task" : "tasks";
-        if (now >= deadline) {
-            fail("warning: %s still runs %u %s; `nodes drain --wait %u` waits until it is empty", node->name,
-                 node->tasks, tasks, number);
-            return 0;
-        }
         if (node->tasks && node->tasks != shown)
             fail("waiting for %u %s on %s%s", node->tasks, tasks, node->name, shown ? "" : "; see `placements`");
         shown = node->tasks;
@@ -75,17 +69,10 @@ static int await_idle_until(uint32_t number, uint64_t deadline, bool evicts)
 
 int await_idle_node(uint32_t node)
 {
-    return await_idle_until(node, DEADLINE_NEVER, false);
+    return await_idle(node, false);
 }
 
 int await_node_for_reboot(uint32_t node)
 {
-    return await_idle_until(node, DEADLINE_NEVER, true);
-}
-
-int await_drain(uint32_t node)
-{
-    bool typed = isatty(STDOUT_FILENO) && getpgrp() == getpid(); /* only an interactive shell gives it its own group */
-    (void)await_idle_until(node, typed ? DEADLINE_NEVER : os_deadline_ms(SCRIPT_MS), false);
-    return 0;
+    return await_idle(node, true);
 }

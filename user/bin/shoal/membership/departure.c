@@ -5,9 +5,6 @@
 #include <control/storage.h>
 #include <stdio.h>
 #include <string.h>
-#include <unistd.h>
-
-#define SCRIPT_MS 20000 /* scripts for release 0.1 rely on `nodes drain` to return */
 
 struct departure {
     const char *which;
@@ -31,26 +28,15 @@ static err_t change(const struct departure *d, enum cluster_members action)
 
 static int drain(const struct departure *d)
 {
-    bool typed = isatty(STDOUT_FILENO) && getpgrp() == getpid(); /* only an interactive shell gives it its own group */
     if ((d->keep_data && control_storage_keep(control(), d->node)) || change(d, CLUSTER_MEMBERS_DRAIN))
         return fail("%s", control()->error);
     admin_action_record();
-    uint64_t deadline = d->wait || typed ? DEADLINE_NEVER : shoal_in_ms(SCRIPT_MS);
     if (d->no_wait)
         return 0;
-    bool failed;
-    if (d->wait)
-        failed = await_idle_node(d->node);
-    else
-        failed = await_drain(d->node);
-    if (failed)
+    if (await_idle_node(d->node))
         return 1;
-    err_t err = E_OK;
-    if (!d->keep_data)
-        err = control_storage_await_drain(control(), d->node, deadline);
-    if (err != E_TIMED_OUT)
-        return err ? fail("%s", control()->error) : 0;
-    fail("warning: %s; `nodes drain --wait %u` waits until it does not", control()->error, d->node);
+    if (!d->keep_data && control_storage_await_drain(control(), d->node))
+        return fail("%s", control()->error);
     return 0;
 }
 

@@ -153,7 +153,7 @@ static int empty_disk(struct conversion *c, struct disk *d, uint32_t role)
     printf("node %u: draining\n", d->node);
     if (rollout_drain(d->node) || await_node_for_reboot(d->node) || rollout_await_redundancy(&c->rollout, d->node))
         return 1;
-    if (d->leaves_with_node && control_storage_await_drain(control(), d->node, DEADLINE_NEVER))
+    if (d->leaves_with_node && control_storage_await_drain(control(), d->node))
         return fail("%s", control()->error);
     return await_spare_store(c, d); /* once more, since a drain can take hours */
 }

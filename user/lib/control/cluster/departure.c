@@ -1,6 +1,7 @@
 /* Before a node is drained or removed: asks /data, and waits until the node's data has been copied. */
 #include "../private.h"
 
+#include <base/try.h>
 #include <control/cluster.h>
 #include <control/storage.h>
 #include <idl/fs.h>
@@ -74,15 +75,11 @@ err_t control_storage_keep(struct control *c, uint32_t node)
     return ask(c, &(struct departure){.node = node, .how = FS_DEPART_KEEP_DATA}, FIRST_ASK_MS);
 }
 
-err_t control_storage_await_drain(struct control *c, uint32_t node, uint64_t deadline)
+err_t control_storage_await_drain(struct control *c, uint32_t node)
 {
     struct departure d = {.node = node, .how = FS_DEPART_DRAIN};
-    err_t err = ask(c, &d, LATER_ASK_MS);
-    if (!err)
-        err = await_verdict(c, &d, FS_DEPARTURE_READY, deadline);
-    if (err != E_TIMED_OUT)
-        return err;
-    return control_fail(c, err, "/data still needs node %u", node);
+    TRY(ask(c, &d, LATER_ASK_MS));
+    return await_verdict(c, &d, FS_DEPARTURE_READY, DEADLINE_NEVER);
 }
 
 /* A removed node no longer answers, so its data is copied while it is only drained. */

@@ -24,8 +24,8 @@ err_t control_storage_scan(void);       /* as fs.scan */
 err_t control_storage_keep(struct control *c, uint32_t node);
 /* E_CONFLICT if /data cannot do without the node. For a removal, it also waits until the node's data is elsewhere. */
 err_t control_storage_release(struct control *c, uint32_t node, enum fs_depart how);
-/* Waits until a drained node can be switched off and wiped. E_TIMED_OUT at the deadline. */
-err_t control_storage_await_drain(struct control *c, uint32_t node, uint64_t deadline);
+/* Waits until a drained node can be switched off and wiped. */
+err_t control_storage_await_drain(struct control *c, uint32_t node);
 
 const char *control_storage_health_text(uint32_t health);
 const char *control_store_state_text(uint32_t state);
