@@ -134,6 +134,15 @@ def test_images_jobs_sftp_and_the_api_know_the_group(cluster, people, image):
     api_of(cluster, "carol")("PATCH", "/v1/files/data/home/carol?group=lab", expect=403)
 
 
+def test_cp_keeps_a_targets_owner_and_a_sources_privacy(people):
+    alice, bob, _ = people
+    ok(alice(f"cd {LAB}; echo old >target; chmod 660 target; echo old >sealed; chmod 440 sealed"))
+    ok(bob(f"echo new >source; cp source {LAB}/target; echo secret >source; chmod 600 source"))
+    assert refused(bob(f"cp -p source {LAB}/target")) and refused(bob(f"cp source {LAB}/sealed"))
+    assert ok(alice(f"cd {LAB}; cat target sealed; stat -c '%U %G %a' target")) == "new\nold\nalice lab 660\n"
+    assert ok(bob(f"cp -f source {LAB}/sealed; cd {LAB}; stat -c '%U %a' sealed; rm sealed target")) == "bob 600\n"
+
+
 def test_every_creator_keeps_the_group_and_the_bit(cluster, people, tmp_path):
     """The modes are those that GNU's programs leave on Linux."""
     alice, top = people[0], f"{LAB}/made"

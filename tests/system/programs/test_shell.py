@@ -21,7 +21,14 @@ def machine(tmp_path_factory):
     ("false", 1, ""),
     ("echo a > private; chmod 600 private; echo b > public; cp public private; stat -c %a private", 0, "600\n"),
     ("(cd $(mktemp -d); echo a > a; echo old > b; ln -s b l; ln b h; cp a l; readlink l; cat b; echo c > c; cp c b; cat h)", 0,
-     "b\na\na\n"),
+     "b\na\nc\n"),
+    ("(cd $(mktemp -d); echo a > a; mkdir d; for o in '' -f -r -i --parents; do echo old > d/a; chmod 660 d/a; ln -f d/a h; "
+     "echo y | cp $o a d 2> /dev/null; cat h; stat -c %a d/a; done; echo old > h; echo n | cp -i a h 2> /dev/null; cat h)", 0,
+     "a\n660\n" * 5 + "old\n"),
+    ("(cd $(mktemp -d); echo a > a; chmod 600 a; echo b > b; ln b h; cp -p a b; stat -c %a h; "
+     "chmod 644 a; cp --remove-destination a b; stat -c '%a %h' b)", 0, "600\n600 1\n"),
+    ("(cd $(mktemp -d); echo a > a; ln -s none l; cp a l; echo $?; cp -f a l; cat l; ls)", 0,
+     "cp: can't write through the link 'l': No such file or directory\n1\na\na\nl\n"),
     ("(cd $(mktemp -d); echo a > a; ln -s a l; cp a l; cat a; mkfifo p; cat p & cp a p; wait)", 0,
      "cp: 'a' and 'l' are the same file\na\na\n"),
     ("(cd $(mktemp -d); echo a > a; echo b > b; ln -s b l; ln -s b m; install a l; cp --remove-destination a m; cat b)", 0, "b\n"),

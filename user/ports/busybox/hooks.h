@@ -33,6 +33,11 @@ int shell_final_status(int status);
 /* xattrs.c: returns 0, or -1 with errno. It may make the copy writable, so the caller sets the mode afterwards. */
 int shell_copy_xattrs(const char *source, const char *copy);
 
+/* copy_target.c: empties the existing target of `cp`. Returns a descriptor, or -1 with errno. `preserved` is the source
+ * if the target is to get its mode and owners, and otherwise NULL. */
+struct stat;
+int shell_open_target(const char *path, unsigned mode, const struct stat *preserved);
+
 /* lost_lock.c: returns -1 with errno if the lock on this readable file has been lost, and otherwise 0. */
 int shell_check_lock(int fd);
 
