@@ -72,7 +72,7 @@ $(FUZZ_UNPACK_OBJECTS): $(DEFLATE).stamp user/lib/images/include/images/file.h
 $(FUZZ)/fuzz_image: $(FUZZ_UNPACK_OBJECTS)
 # These link or include single files of programs, and supply what those call.
 FUZZ_PARTS := $(addprefix $(FUZZ)/fuzz_,history job_log merge netlink passwd pmi scsi strptime submit zone)
-FUZZ_LOG_OBJECTS := $(patsubst %,$(FUZZ)/obj/%.o,tests/host/fuzz/file $(addprefix user/lib/control/logs/,logs log_index log_print))
+FUZZ_LOG_OBJECTS := $(patsubst %,$(FUZZ)/obj/%.o,tests/host/fuzz/file $(addprefix user/lib/control/logs/,logs log_attempts log_index log_print))
 FUZZ_MERGE_OBJECTS := $(patsubst %,$(FUZZ)/obj/%.o,tests/host/offloads/oracle $(addprefix drivers/lib/net/,receiver tcp_frame))
 FUZZ_PART_OBJECTS := $(FUZZ_LOG_OBJECTS) $(FUZZ_MERGE_OBJECTS) $(FUZZ)/obj/drivers/lib/block_identity.o \
   $(FUZZ_PARTS:$(FUZZ)/%=$(FUZZ)/obj/tests/host/fuzz/%.o)

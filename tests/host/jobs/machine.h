@@ -125,6 +125,7 @@ extern struct processes {
     uint32_t memory_kills; /* among the descendants of each */
     uint32_t other_status; /* of other programs */
     bool ignore_sigterm;
+    bool repeat_silently;  /* a task's later attempts print nothing, and succeed */
     bool stay;             /* each task behaves as with the status `never` */
     bool leave_files;      /* each task writes result.RANK in its directory */
     bool have_disk_errors; /* in their scratch files */

@@ -242,6 +242,10 @@ err_t os_spawn(const struct spawn *s, struct spawned *spawned_out)
         snprintf(p->words[i], sizeof p->words[i], "%s", words[i]);
     if (s->task)
         note_environment(p, s->environment);
+    if (s->task && processes.repeat_silently && !strstr(processes.environment, "\nSHOAL_ATTEMPT=1\n")) {
+        strcpy(p->words[1], "0");
+        strcpy(p->words[3], "0");
+    }
     if (s->task && processes.leave_files) {
         char path[STORE_PATH_MAX];
         snprintf(path, sizeof path, "%s/result.%u", s->directory, p->rank);

@@ -1,7 +1,7 @@
 # The job server on the host; see machine.h.
 HOST_SRCS_jobs := $(JOBD_SOURCES) $(wildcard user/lib/jobs/*.c lib/sched/*/*.c) \
   $(addprefix user/lib/control/,connection.c cluster/asking.c cluster/evacuation.c jobs/allocation.c jobs/job_list.c jobs/job_ranks.c jobs/job_text.c jobs/jobs.c jobs/mail.c jobs/overdue.c \
-    jobs/queue.c jobs/running_nodes.c logs/log_files.c logs/log_index.c logs/log_print.c logs/logs.c submit/inputs.c submit/locality.c submit/submit.c) \
+    jobs/queue.c jobs/running_nodes.c logs/log_attempts.c logs/log_files.c logs/log_index.c logs/log_print.c logs/logs.c submit/inputs.c submit/locality.c submit/submit.c) \
   user/lib/cli/lines.c user/lib/images/start.c $(addprefix user/libos/,hosts.c job.c serve.c shares.c stub.c sync.c) \
   $(addprefix lib/base/,crc32c.c format.c sha256.c shares.c) \
   $(filter $(foreach name,jobs_ scheduler_ moves_ file_ capture_ inotify_,$(GEN)/idl/$(name)%),$(IDL_SOURCES)) \

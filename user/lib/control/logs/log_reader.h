@@ -79,6 +79,9 @@ struct log_resumption index_resumption(const struct reader *r, uint32_t allocati
 /* The allocation whose checkpoint the rank has next continued from, after this one. UINT32_MAX: it has not. */
 uint32_t index_next_origin(const struct reader *r, uint32_t rank, uint32_t allocation);
 
+/* log_attempts.c. Removes the ranks whose last attempt has written nothing from the index, which must be sorted. */
+void attempts_drop_superseded(struct reader *r);
+
 /* log_files.c. Each round prints what is new. */
 void log_files_open(struct reader *r);
 err_t log_files_print(struct reader *r);

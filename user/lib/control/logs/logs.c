@@ -299,6 +299,8 @@ static err_t print_round(struct reader *r, bool all)
     if (r->count)
         qsort(r->extents, r->count, sizeof r->extents[0], compare);
     drop_unstored_resumptions(r);
+    if (!all)
+        attempts_drop_superseded(r);
     r->sorted = r->count;
     for (size_t first = 0, end; first < r->sorted && !ferror(r->lines.out) && !r->denied; first = end) {
         for (end = first + 1; end < r->sorted && r->extents[end].allocation == r->extents[first].allocation;)
