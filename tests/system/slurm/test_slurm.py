@@ -63,6 +63,33 @@ def test_a_job_takes_variables_and_named_files(sh):
     assert "line 1: expected NAME=VALUE" in sh("run --job --env-file in true", status=2)
 
 
+def test_tasks_share_an_output_file(sh):
+    sh("echo old | tee all errors")
+    job = submit(sh, "-a 1-3%1 -o all -e errors", "echo row $SLURM_ARRAY_TASK_ID; echo error $SLURM_ARRAY_TASK_ID >&2")
+    assert outcome(sh, job) == ["COMPLETED|0:0"] * 3
+    assert sh("cat all errors") == "row 1\nrow 2\nrow 3\nerror 1\nerror 2\nerror 3\n"
+    sh("run --job --wait -n 9 --restart on-failure --output all --error own.%a "
+       "'echo $SHOAL_RANK.$SHOAL_ATTEMPT | tee /dev/stderr; [ $SHOAL_RANK.$SHOAL_ATTEMPT != 0.1 ]'")
+    assert sh("sort all; cat own.0").split() == ["0.1", "0.2", *(f"{rank}.1" for rank in range(1, 9)), "0.2"]
+
+
+def test_a_shared_output_file_is_emptied_wherever_it_is(sh):
+    """Each node has its own /tmp/own, and its own link to one file."""
+    for node in 1, 2, 3:
+        sh("echo old | tee /tmp/own linked on.$(uname -n); ln -s /data/w/linked /tmp/link", node=node)
+    spread = "run --job --wait -n 3 --per-node 1"
+    sh(f"{spread} --output /tmp/link --error /tmp/own 'sleep $SHOAL_RANK; echo out; echo error >&2'")
+    sh(f"{spread} --output on.%N echo new")
+    assert sh("cat linked on.*") == "out\n" * 3 + "new\n" * 3
+    assert [sh("cat /tmp/own", node=node) for node in (1, 2, 3)] == ["error\n"] * 3
+
+
+def test_no_task_runs_if_its_shared_output_file_cannot_be_emptied(sh):
+    job = submit(sh, "-a 1-2 -o /bin/busybox", "true")
+    assert outcome(sh, job) == ["FAILED|0:53"] * 2
+    assert sh(f"job logs {job}").count("cannot open /bin/busybox") == 2
+
+
 @pytest.mark.gate
 def test_a_script_on_two_nodes(sh):
     step = "srun -l sh -c 'echo $SLURM_PROCID $SLURM_LOCALID $SLURM_NODEID $SLURMD_NODENAME $SLURM_STEP_ID' | sort"

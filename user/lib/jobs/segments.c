@@ -44,6 +44,11 @@ void store_usage_path(uint64_t job, uint64_t token, char path_out[STORE_PATH_MAX
     snprintf(path_out, STORE_PATH_MAX, LOGS "/%llu-%llx.usage", (unsigned long long)job, (unsigned long long)token);
 }
 
+void store_marks_path(uint64_t job, uint64_t token, char path_out[STORE_PATH_MAX])
+{
+    snprintf(path_out, STORE_PATH_MAX, LOGS "/%llu-%llx.emptied", (unsigned long long)job, (unsigned long long)token);
+}
+
 int store_log_remove(uint64_t job, uint64_t token, const char *segment)
 {
     char path[STORE_PATH_MAX];
@@ -55,6 +60,9 @@ int store_log_remove(uint64_t job, uint64_t token, const char *segment)
     if (!error && !segment)
         error = store_remove_tree(path);
     store_usage_path(job, token, path);
+    if (!error && !segment)
+        error = store_remove_tree(path);
+    store_marks_path(job, token, path);
     if (!error && !segment)
         error = store_remove_tree(path);
     segment_path(job, token, segment ? segment : "", path);

@@ -4,7 +4,10 @@
  *
  * With --hold it is a rank that only holds its node. It ends when rank 0 does. The rank 0 of an interactive allocation
  * holds too, and ends with its caller's status. With --member it is the holder of steps/holder.h instead, which only
- * the scheduler ends. */
+ * the scheduler ends.
+ *
+ * With --empty or --empty-local it only empties a file that tasks share; see runner/start/shared_output.c. */
+#include <abi/net_mounts.h>
 #include <cli/exec.h>
 #include <control/ends.h>
 #include <control/processes.h>
@@ -38,8 +41,11 @@ struct start {
     char **variables; /* that override those of the file */
     size_t variable_count;
     uint64_t caller;
+    const char *to_empty, *to_empty_if_local;
+    bool is_not_emptied; /* an earlier run has failed to empty a file, and has said why */
     bool appends, awaits_nodes, is_slurm, is_step, holds, is_member, leads_session;
-    bool is_own[3]; /* of the streams; see own_output.h */
+    bool is_own[3];    /* of the streams; see own_output.h */
+    bool is_shared[3]; /* other tasks of the job write that file too */
 };
 
 static uint64_t number_in(const char *name)
@@ -224,7 +230,7 @@ static bool open_streams(const struct start *s, const struct pattern_values *val
 {
     static char paths[3][STORE_PATH_MAX];
     for (int fd = STDIN_FILENO; fd <= STDERR_FILENO; fd++) {
-        const int writing = O_WRONLY | O_CREAT | O_APPEND | (s->appends ? 0 : O_TRUNC);
+        const int writing = O_WRONLY | O_CREAT | O_APPEND | (s->appends || s->is_shared[fd] ? 0 : O_TRUNC);
         errno = ENAMETOOLONG;
         if (s->streams[fd] && !pattern_expand(s->streams[fd], values, paths[fd], sizeof paths[fd]))
             return fail("%s: %s", s->streams[fd], strerror(errno)), false;
@@ -244,6 +250,23 @@ static bool open_streams(const struct start *s, const struct pattern_values *val
         }
     }
     return true;
+}
+
+static int empty_shared_file(const struct start *s, const struct pattern_values *values)
+{
+    char path[STORE_PATH_MAX];
+    struct stat status;
+    const char *pattern = s->to_empty ? s->to_empty : s->to_empty_if_local;
+    if (!pattern_expand(pattern, values, path, sizeof path))
+        return fail("%s: %s", pattern, strerror(ENAMETOOLONG));
+    if (stat(path, &status) != 0)
+        return errno == ENOENT ? 0 : fail("cannot open %s: %s", path, strerror(errno));
+    if (!S_ISREG(status.st_mode) || (s->to_empty_if_local && file_device_is_shared(status.st_dev)))
+        return 0;
+    const int fd = open(path, O_WRONLY | O_TRUNC);
+    if (fd < 0 || fsync(fd) != 0 || close(fd) != 0)
+        return fail("cannot open %s: %s", path, strerror(errno));
+    return 0;
 }
 
 /* Once a task has closed its streams, srun waits only for that task, and would miss the failure of another. */
@@ -348,6 +371,11 @@ int task_start_run(int argc, char **argv)
         CLI_TEXT("title", 0, &s.title),
         CLI_TEXT("partition", 0, &s.partition),
         CLI_FLAG("append", 0, &s.appends),
+        CLI_FLAG("shared-output", 0, &s.is_shared[STDOUT_FILENO]),
+        CLI_FLAG("shared-error", 0, &s.is_shared[STDERR_FILENO]),
+        CLI_TEXT("empty", 0, &s.to_empty),
+        CLI_TEXT("empty-local", 0, &s.to_empty_if_local),
+        CLI_FLAG("not-emptied", 0, &s.is_not_emptied),
         CLI_FLAG("own-output", 0, &s.is_own[STDOUT_FILENO]),
         CLI_FLAG("own-error", 0, &s.is_own[STDERR_FILENO]),
         CLI_FLAG("await-nodes", 0, &s.awaits_nodes),
@@ -374,13 +402,15 @@ int task_start_run(int argc, char **argv)
         return fail("cannot read the job's variables: %s", strerror(errno)), STATUS_NOT_STARTED;
     inherited_apply_umask();
     const struct pattern_values values = values_of_task(&s);
+    if (s.to_empty || s.to_empty_if_local)
+        return empty_shared_file(&s, &values);
     if (s.is_slurm && (getenv("SHOAL_NOTICE") || getenv("SHOAL_END")))
         return write_notice(&s, &values, getenv("SHOAL_NOTICE"));
     if (s.is_step)
         set_variable("SLURM_TASK_PID", "%d", (int)getpid());
     if (s.is_step)
         keep_stream_of_srun();
-    if (!open_streams(&s, &values)) {
+    if (s.is_not_emptied || !open_streams(&s, &values)) {
         if (s.is_slurm)
             raise(SIGNAL_NO_STREAM);
         return STATUS_NOT_STARTED;

@@ -57,6 +57,8 @@ struct local_job {
     uint32_t *list_offsets; /* of its every LIST_STEP-th line */
     struct role role;       /* of its tasks; `staging` guards it */
     uint64_t last_run_ms;   /* of the task that has ended last, plus 1; 0: none has. runner.lock guards it */
+    struct os_mutex emptying;
+    bool has_emptied; /* the output files that its tasks share; `emptying` guards it */
     struct sched_spec spec;
     uint8_t *large;                 /* not NULL: in place of `encoded` */
     struct sched_item_index *index; /* with `large` */
@@ -116,7 +118,8 @@ struct keeping {
     handle_t stream;             /* for the mover, during a direct move */
     struct passage passage;
     bool has_ended, has_left;
-    bool gave_up; /* it could not be saved, so a preemption or a shutdown terminates it */
+    bool is_restored; /* it continues from a checkpoint */
+    bool gave_up;     /* it could not be saved, so a preemption or a shutdown terminates it */
 };
 
 struct task {
@@ -141,6 +144,7 @@ struct task {
     bool healthy, busy;
     bool exceeds_memory; /* it was killed for that as a whole, so its files are not kept */
     bool works_on_nfs;   /* so `task-start` checks its directory */
+    bool lacks_output;   /* a file that it shares could not be emptied, so `task-start` fails */
     bool lacks_tmp;      /* it has not started for that reason */
     bool interrupted;    /* by a shutdown. Its end is not reported, so it counts as lost with the node */
     uint32_t changes, changes_sent, changes_acknowledged; /* of its health, its memory or output.waits */
@@ -222,14 +226,25 @@ static inline bool task_only_holds(const struct task *task)
     return task->job->spec.allocation && (task->row.rank || sched_item_next(&task->job->spec, SCHED_CALLER, NULL));
 }
 
+/* An order for `task-start` to empty an output file, instead of running the task's command. */
+struct emptying {
+    const char *pattern; /* NULL: there is no such order */
+    bool is_only_local;  /* not if all nodes have the file */
+};
+
 /* command.c. The caller frees the vector, which points into `words` and the specification. NULL: out of memory. */
-char **task_command(const struct task *task, bool is_check, const char *directory, char *const *words);
+char **task_command(const struct task *task, bool is_check, struct emptying emptying, const char *directory,
+                    char *const *words);
 char **exec_command_of(const struct task *task, const char *directory, char *const *words);
 
 /* launch.c: all block. A movable task is only prepared. */
 err_t task_launch(struct task *task, const char *item);
 /* `logged`: its output goes to the task's standard error. */
 err_t health_check_launch(const struct task *task, const char *item, bool logged, struct spawned *check_out);
+err_t emptying_launch(const struct task *task, const char *item, struct emptying emptying, struct spawned *process_out);
+
+/* shared_output.c: blocks. Before the task's launch. A failure is noted in its log. */
+err_t shared_output_empty(struct task *task, const char *item);
 
 static inline uint64_t task_id(const struct task *task)
 {

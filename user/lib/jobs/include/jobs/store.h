@@ -38,10 +38,12 @@ struct log_writer {
 int store_log_append(struct log_writer *writer, FILE **segment_out);
 /* Calls `visit` with the path of each of a job's segments, until it returns an error. */
 int store_log_segments(uint64_t job, uint64_t token, int (*visit)(const char *path, void *context), void *context);
-/* One segment or, with NULL, all of them, its steps and samples, and what undos have kept for the job. */
+/* One segment or, with NULL, all of them, its steps, samples and marks, and what undos have kept for the job. */
 int store_log_remove(uint64_t job, uint64_t token, const char *segment);
 void store_steps_path(uint64_t job, uint64_t token, char path_out[STORE_PATH_MAX]); /* see step_history.h */
 void store_usage_path(uint64_t job, uint64_t token, char path_out[STORE_PATH_MAX]); /* see usage_series.h */
+/* A directory with a mark for each output file that has been emptied for all the job's tasks. */
+void store_marks_path(uint64_t job, uint64_t token, char path_out[STORE_PATH_MAX]);
 /* The name of a job's directory starts with its id. */
 int store_sweep_logs(bool (*is_used)(const char *path, void *context), void *context);
 

@@ -257,6 +257,7 @@ int movable_restore(struct task *task, const char *item, uint64_t number, bool i
     const bool has_reached = !is_exact && reach_is_outside(task, task->keeping.reached);
     const char options[] = {task->job->spec.checkpoint_ms ? 'j' : '-', is_exact ? 'e' : '-', has_reached ? 'w' : '-',
                             0};
+    task->keeping.is_restored = true;
     int status = prepare_to_go_back(task, item, is_exact, reason);
     return status ? status : mover_run(task, "restore", number, first_journal(task), options, reason);
 }

@@ -1,6 +1,6 @@
 /* What a task's first process is. `task-start` goes in front of a command that has stored variables, named streams, a
  * umask, an allocation or a directory on NFS: it has the task's role, so it opens only what the task may, and an undo
- * covers what it empties.
+ * covers what it empties for that task alone.
  *
  * It runs where the submitter ran. In the submitter's own image it comes after `image run`, so paths mean the same and
  * the stored variables override the image's. Otherwise it comes first. */
@@ -12,7 +12,7 @@
 
 #include "runner/runner.h"
 
-#define OWN_WORDS_MAX 23u /* with the final NULL */
+#define OWN_WORDS_MAX 28u /* with the final NULL */
 
 static const char **add_item(const char **at, const char *option, const struct sched_spec *spec, char tag)
 {
@@ -31,14 +31,22 @@ static const char **add_flag(const char **at, const char *option, bool is_set)
     return at;
 }
 
-static bool goes_back(const struct sched_spec *spec, char tag)
+static bool shares(const struct task *task, char tag)
 {
-    return output_file_goes_back(spec, sched_item_next(spec, tag, NULL)) && format_level() >= LEVEL_SAVED_NFS;
+    return output_file_is_shared(&task->job->spec, task->row.count, sched_item_next(&task->job->spec, tag, NULL));
+}
+
+static bool goes_back(const struct task *task, char tag)
+{
+    const struct sched_spec *spec = &task->job->spec;
+    return output_file_goes_back(spec, sched_item_next(spec, tag, NULL)) && !shares(task, tag) &&
+           format_level() >= LEVEL_SAVED_NFS;
 }
 
 /* A health check gets only the variables. */
-static const char **add_options(const char **at, const struct sched_spec *spec, bool is_check)
+static const char **add_options(const char **at, const struct task *task, bool is_check)
 {
+    const struct sched_spec *spec = &task->job->spec;
     if (sched_item_next(spec, SCHED_ENV_FILE, NULL))
         at = add_item(add_item(at, "--env-file", spec, SCHED_ENV_FILE), "--env", spec, SCHED_ENV);
     if (is_check)
@@ -49,8 +57,11 @@ static const char **add_options(const char **at, const struct sched_spec *spec, 
     at = add_item(at, "--title", spec, SCHED_TITLE);
     at = add_item(at, "--partition", spec, SCHED_PARTITION);
     at = add_flag(at, "--append", spec->append);
-    at = add_flag(at, "--own-output", goes_back(spec, SCHED_STDOUT));
-    at = add_flag(at, "--own-error", goes_back(spec, SCHED_STDERR));
+    at = add_flag(at, "--shared-output", shares(task, SCHED_STDOUT));
+    at = add_flag(at, "--shared-error", shares(task, SCHED_STDERR));
+    at = add_flag(at, "--not-emptied", task->lacks_output);
+    at = add_flag(at, "--own-output", goes_back(task, SCHED_STDOUT));
+    at = add_flag(at, "--own-error", goes_back(task, SCHED_STDERR));
     at = add_flag(at, "--await-nodes", spec->allocation);
     return add_flag(at, "--slurm", sched_spec_note(spec, SCHED_NOTE_SLURM));
 }
@@ -64,7 +75,8 @@ static bool needs_start(const struct sched_spec *spec, bool is_check)
 }
 
 /* NULL: out of memory, or `words` is NULL. */
-static char **behind_start(const char *program, const struct task *task, bool is_check, char *const *words)
+static char **behind_start(const char *program, const struct task *task, bool is_check, struct emptying emptying,
+                           char *const *words)
 {
     const struct sched_spec *spec = &task->job->spec;
     size_t count = 0, items = 0;
@@ -79,7 +91,11 @@ static char **behind_start(const char *program, const struct task *task, bool is
         return NULL;
     command[0] = program;
     const char **at = add_flag(command + 1, "--check-directory", task->works_on_nfs);
-    at = add_flag(add_options(at, spec, is_check), "--", true);
+    if (emptying.pattern) {
+        *at++ = emptying.is_only_local ? "--empty-local" : "--empty";
+        *at++ = emptying.pattern;
+    }
+    at = add_flag(add_options(at, task, is_check), "--", true);
     memcpy(at, words, count * sizeof *at);
     return (char **)command;
 }
@@ -98,7 +114,8 @@ static char **member_holder_command(const struct sched_spec *spec, const char *i
     return image_holder_command(spec, directory, words);
 }
 
-char **task_command(const struct task *task, bool is_check, const char *directory, char *const *words)
+char **task_command(const struct task *task, bool is_check, struct emptying emptying, const char *directory,
+                    char *const *words)
 {
     const struct sched_spec *spec = &task->job->spec;
     const char *image = sched_item_next(spec, SCHED_IMAGE, NULL), *caller = sched_item_next(spec, SCHED_CALLER, NULL);
@@ -110,11 +127,11 @@ char **task_command(const struct task *task, bool is_check, const char *director
     if (!needs_start(spec, is_check) && !task->works_on_nfs)
         return image_task_command(spec, is_check, directory, words);
     if (image && !image[IMAGE_HASH_CHARS]) {
-        inner = behind_start(MOUNT_OUTSIDE TASK_START_PROGRAM, task, is_check, words);
+        inner = behind_start(MOUNT_OUTSIDE TASK_START_PROGRAM, task, is_check, emptying, words);
         command = inner ? image_task_command(spec, is_check, directory, inner) : NULL;
     } else {
         inner = image_task_command(spec, is_check, directory, words);
-        command = behind_start(TASK_START_PROGRAM, task, is_check, inner);
+        command = behind_start(TASK_START_PROGRAM, task, is_check, emptying, inner);
     }
     free(inner);
     return command;
@@ -123,7 +140,7 @@ char **task_command(const struct task *task, bool is_check, const char *director
 char **exec_command_of(const struct task *task, const char *directory, char *const *words)
 {
     static const char *const head[] = {TASK_START_PROGRAM, "--session", "--"};
-    char **inner = task_command(task, true, directory, words);
+    char **inner = task_command(task, true, (struct emptying){0}, directory, words);
     size_t count = 1;
     while (inner && inner[count - 1])
         count++;

@@ -115,7 +115,7 @@ static void add_account(struct words *w, const struct sched_spec *spec)
         add(w, "USER=%s", name);
 }
 
-enum purpose { FOR_TASK, FOR_CHECK, FOR_LOGGED_CHECK, FOR_NOTICE, FOR_EXEC };
+enum purpose { FOR_TASK, FOR_CHECK, FOR_LOGGED_CHECK, FOR_NOTICE, FOR_EMPTYING, FOR_EXEC };
 
 /* For task-start, which removes it or starts no command. */
 static void add_end(struct words *w, const struct task *task, enum purpose purpose)
@@ -265,11 +265,11 @@ static err_t spawn_with_handles(struct spawn *s, const struct task *task, enum p
     return err;
 }
 
-/* A health check sees what its task sees, and is outside the task's limits. So is the writer of a notice. */
+/* A health check sees what its task sees, and is outside the task's limits. So is a run of task-start alone. */
 static err_t launch(const struct task *task, const char *item, enum purpose purpose, const char *notice,
-                    struct spawned *process_out)
+                    struct emptying emptying, struct spawned *process_out)
 {
-    const bool is_task = purpose == FOR_TASK, is_check = !is_task && purpose != FOR_NOTICE;
+    const bool is_task = purpose == FOR_TASK, is_check = purpose == FOR_CHECK || purpose == FOR_LOGGED_CHECK;
     const struct local_job *job = task->job;
     char path[STORE_PATH_MAX];
     struct words words;
@@ -285,7 +285,7 @@ static err_t launch(const struct task *task, const char *item, enum purpose purp
                       .deadline = os_deadline_ms(START_MS)};
     s.arguments = is_check ? make_check_arguments(&words, job) : make_arguments(&words, task);
     s.environment = make_environment(&words, task, item, purpose, notice, NULL);
-    char **command = task_command(task, is_check, s.directory, s.arguments);
+    char **command = task_command(task, is_check, emptying, s.directory, s.arguments);
     s.arguments = command;
     if (s.arguments)
         base_format(path, sizeof path, "%s%s", command[0][0] == '/' ? "" : "/bin/", command[0]);
@@ -302,17 +302,23 @@ static err_t launch(const struct task *task, const char *item, enum purpose purp
 err_t task_launch(struct task *task, const char *item)
 {
     TRY(directory_check(task));
-    return launch(task, item, FOR_TASK, NULL, &task->process);
+    TRY(shared_output_empty(task, item));
+    return launch(task, item, FOR_TASK, NULL, (struct emptying){0}, &task->process);
 }
 
 err_t health_check_launch(const struct task *task, const char *item, bool logged, struct spawned *check_out)
 {
-    return launch(task, item, logged ? FOR_LOGGED_CHECK : FOR_CHECK, NULL, check_out);
+    return launch(task, item, logged ? FOR_LOGGED_CHECK : FOR_CHECK, NULL, (struct emptying){0}, check_out);
 }
 
 err_t notice_launch(const struct task *task, const char *item, const char *cause, struct spawned *process_out)
 {
-    return launch(task, item, FOR_NOTICE, cause, process_out);
+    return launch(task, item, FOR_NOTICE, cause, (struct emptying){0}, process_out);
+}
+
+err_t emptying_launch(const struct task *task, const char *item, struct emptying emptying, struct spawned *process_out)
+{
+    return launch(task, item, FOR_EMPTYING, NULL, emptying, process_out);
 }
 
 static err_t spawn_within(struct spawn *s, const struct task *task, struct spawned *process_out)
