@@ -328,6 +328,8 @@ static nlmstat4 serve_LOCK(ZDR *in)
         lock_of(&arguments.lock, arguments.exclusive ? FILE_LOCK_EXCLUSIVE : FILE_LOCK_SHARED);
     if (stub.is_in_grace != (bool)arguments.reclaim)
         return NLM4_DENIED_GRACE_PERIOD;
+    if (arguments.exclusive && stub.is_read_only)
+        return NLM4_FAILED;
     if (conflict(wanted))
         return NLM4_DENIED;
     stub_set_lock(arguments.lock.svid, wanted);

@@ -179,6 +179,32 @@ static void test_the_holder_of_a_lost_lock_cannot_write(void)
     }
 }
 
+static void test_a_reader_that_may_not_write_is_told_of_its_lost_lock(void)
+{
+    stub.is_read_only = true;
+    for (int names_holders = 0; names_holders < 2; names_holders++) {
+        stub.names_holders = names_holders;
+        CHECK_EQUAL(lock(first, FILE_LOCK_SHARED), E_OK);
+        stub_restart();
+        notice_the_new_connection();
+        CHECK_EQUAL(opened_read(first, 0, &(char){0}, 1, &(uint32_t){0}), E_IO);
+        CHECK_EQUAL(lock(first, FILE_UNLOCKED), E_OK);
+        CHECK(!stub.lock_count);
+    }
+    stub.is_read_only = stub.names_holders = false;
+}
+
+static void test_such_a_reader_keeps_a_lock_that_the_server_shows(void)
+{
+    stub.is_read_only = stub.names_holders = true;
+    CHECK_EQUAL(lock(first, FILE_LOCK_SHARED), E_OK);
+    stub.boots++;
+    notice_the_new_connection();
+    CHECK_STRING(text_of(first), "own");
+    CHECK_EQUAL(lock(first, FILE_UNLOCKED), E_OK);
+    stub.is_read_only = stub.names_holders = false;
+}
+
 static void test_a_restart_that_only_a_call_on_files_has_met_loses_the_lock(void)
 {
     CHECK_EQUAL(lock(first, FILE_LOCK_EXCLUSIVE), E_OK);
@@ -331,6 +357,8 @@ int main(void)
     RUN(test_a_lock_is_reclaimed_after_a_restart);
     RUN(test_a_new_connection_alone_loses_no_lock);
     RUN(test_the_holder_of_a_lost_lock_cannot_write);
+    RUN(test_a_reader_that_may_not_write_is_told_of_its_lost_lock);
+    RUN(test_such_a_reader_keeps_a_lock_that_the_server_shows);
     RUN(test_a_restart_that_only_a_call_on_files_has_met_loses_the_lock);
     RUN(test_writes_under_a_lost_lock_are_not_sent);
     RUN(test_a_release_in_the_grace_period_follows_later);

@@ -30,6 +30,7 @@ struct stub {
     uint32_t xid, repeated_xids;      /* of the last call that lost its reply */
     uint32_t groups[16];              /* of the last call */
     bool names_holders, tells_before; /* unlike Linux: in replies to TEST; to WRITE and COMMIT */
+    bool is_read_only;                /* to the lock manager, which then refuses exclusive locks */
     /* Faults: */
     bool hides_locks, drops_lock_replies; /* the lock manager accepts no connection; it works without a word */
     bool is_down, has_no_export, has_no_locks, is_in_grace, hides_attributes;

@@ -236,7 +236,9 @@ static err_t confirm_exclusive(const struct claim *c)
     return expect_no_rival(c);
 }
 
-/* It is lost if nobody holds the range. This client's lock cannot be told from other shared ones, so it is set anew. */
+/* It is lost unless the server says that somebody holds the range. Linux's server rejects the probe's exclusive lock
+ * without the right to write, which says nothing about holders; only TEST can then show one.
+ * This client's lock cannot be told from other shared ones, so it is set anew. */
 static err_t confirm_shared(const struct claim *c)
 {
     nlmstat4 status = call_lock(c, probe_id(), FILE_LOCK_EXCLUSIVE, false);
@@ -247,6 +249,11 @@ static err_t confirm_shared(const struct claim *c)
     if (is_free)
         return E_IO;
     TRY(postponement(status));
+    if (error_of(status) != E_AGAIN)
+        status = call_test(c, probe_id(), FILE_LOCK_EXCLUSIVE, NULL);
+    TRY(postponement(status));
+    if (error_of(status) != E_AGAIN)
+        return E_IO;
     status = call_lock(c, the_mount.lock_id, FILE_LOCK_SHARED, false);
     TRY(postponement(status));
     return status == NLM4_GRANTED ? E_OK : E_IO;
