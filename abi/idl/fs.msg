@@ -62,7 +62,7 @@ op scrubbing 13 "Whether a store that is up has yet to finish a scrub. `status` 
   out bool is_scrubbing
   fail E_IO
 
-op await_end 14 "Never answered, so the call ends when the server does. A later call displaces it"
+op await_end 14 "Retired: the server answers E_BAD_SYSCALL"
 
 op counters 15 "What this node's server has counted since it started. Asks no other node"
   out u64 permit_requests

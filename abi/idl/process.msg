@@ -306,7 +306,11 @@ op signal_extended 111 "As `signal`, with the detail's extension (abi/signal.h)"
   in  u32 extension
   fail E_NOT_FOUND, E_ACCESS, E_INVALID, E_NODE_BOUND
 
-op flock 112 "The caller has taken or released the flock of an open file in /data. If the file server ends while it is held, the user's other processes that have this open file are killed"
+op flock 112 "The caller has taken or released the flock of an open file, and will notice its loss itself. If it is lost, the user's other processes that have this open file are killed"
   in  handle file
   in  bool is_held
+  fail E_ACCESS, E_FULL, E_NOT_SUPPORTED
+
+op flock_needed 113 "As `flock` for a lock that was taken, but its loss kills the caller too. With the handle of a process's owner, it counts for the user of that process"
+  in  handle file
   fail E_ACCESS, E_FULL, E_NOT_SUPPORTED

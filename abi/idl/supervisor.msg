@@ -85,3 +85,8 @@ op demand 24 "For a service with `on-demand` in its manifest: the endpoint for t
   in  string argument[47]
   out optional handle endpoint
   fail E_ACCESS, E_INVALID, E_NO_DEVICE, E_FULL
+
+op watch_ends 25 "For the process server. Signal `bits` whenever a service has ended, once its endpoints are dead and before it starts again"
+  in  u64 bits
+  in  handle notification
+  fail E_ACCESS

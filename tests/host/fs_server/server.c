@@ -168,6 +168,7 @@ void channel_choose_cipher(void) {}
 void cluster_await_membership(void) {}
 void transport_listen(void *unused) {}
 err_t spilling_add_task(void) { return E_OK; }
+err_t lost_flocks_watch(uint64_t badge) { return E_OK; }
 err_t os_find_for(const char *name, uint32_t user, handle_t *endpoint_out) { return E_NOT_FOUND; }
 err_t thread_start(void (*run)(void *), void *argument) { return E_NOT_SUPPORTED; }
 uint64_t mirrors_bytes_max(void) { return 1u << 30; }

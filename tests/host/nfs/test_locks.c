@@ -216,6 +216,21 @@ static void test_a_restart_that_only_a_call_on_files_has_met_loses_the_lock(void
     set_whole(FOREIGN, FILE_UNLOCKED);
 }
 
+static void test_a_change_of_any_file_follows_the_report_of_a_lost_flock(void)
+{
+    CHECK_EQUAL(lock(first, FILE_LOCK_EXCLUSIVE), E_OK);
+    lost_flock = 0;
+    stub.boots++;
+    CHECK_EQUAL(try_remove("absent"), E_NO_ENTRY);
+    CHECK_EQUAL(locks_await_flocks(first->user), E_OK);
+    CHECK(!lost_flock && !locks_are_in_doubt(first->inode));
+    stub_restart();
+    CHECK_EQUAL(try_remove("also-missing"), E_NO_ENTRY);
+    CHECK_EQUAL(locks_await_flocks(first->user), E_OK);
+    CHECK_EQUAL(lost_flock, first->id);
+    CHECK_EQUAL(lock(first, FILE_UNLOCKED), E_OK);
+}
+
 static void test_writes_under_a_lost_lock_are_not_sent(void)
 {
     CHECK_EQUAL(lock(first, FILE_LOCK_EXCLUSIVE), E_OK);
@@ -360,6 +375,7 @@ int main(void)
     RUN(test_a_reader_that_may_not_write_is_told_of_its_lost_lock);
     RUN(test_such_a_reader_keeps_a_lock_that_the_server_shows);
     RUN(test_a_restart_that_only_a_call_on_files_has_met_loses_the_lock);
+    RUN(test_a_change_of_any_file_follows_the_report_of_a_lost_flock);
     RUN(test_writes_under_a_lost_lock_are_not_sent);
     RUN(test_a_release_in_the_grace_period_follows_later);
     RUN(test_a_grant_whose_reply_was_lost_is_released);

@@ -9,6 +9,7 @@ enum { PAGES = FILE_BYTES / PAGE_BYTES };
 
 enum net_mount_state reported_state;
 char reported_reason[256];
+uint64_t lost_flock;
 bool clock_runs;
 struct peers peers;
 const struct identity *alice, *bob;
@@ -66,6 +67,11 @@ void host_withdraw(struct inode *inode) {}
 void host_warn(const char *text)
 {
     puts(text);
+}
+
+void host_report_lost_flock(uint64_t file, uint32_t user)
+{
+    lost_flock = file;
 }
 
 void host_report_event(const struct file_event *event)

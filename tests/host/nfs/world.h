@@ -44,7 +44,8 @@ struct stub {
 extern struct stub stub;
 extern enum net_mount_state reported_state;
 extern char reported_reason[256];
-extern bool clock_runs; /* at 100 times the real speed */
+extern uint64_t lost_flock; /* the id of the last open file that was reported */
+extern bool clock_runs;     /* at 100 times the real speed */
 /* The cluster's other clients. */
 extern struct peers {
     bool holds_end, is_end_locked; /* one of them appends; this client does */

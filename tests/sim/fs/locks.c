@@ -174,6 +174,12 @@ err_t host_locks_keep_held(struct fs *fs, const char *kind, struct node_set *nod
     return E_OK;
 }
 
+/* The simulated programs all notice a lost lock themselves. */
+bool host_stop_flock_holders(struct fs *fs)
+{
+    return false;
+}
+
 void host_lock_await_loss(struct fs *fs, struct grant grant)
 {
     const struct node *n = &world.nodes[machine_of(fs->node)];

@@ -84,6 +84,29 @@ def test_a_script_that_has_released_its_flock_runs_on(cluster, release):
     assert shell(cluster, f"sh -c 'exec 9</data; flock 9; {release}; {restart}; echo on'", 2) == "on\n"
 
 
+@pytest.mark.parametrize("kind, contents, status", [("exclusive", "pid", 137), ("shared", "", 137), ("shared", "input", 0)])
+def test_the_taker_ends_with_its_flock_unless_it_has_locked_its_input(cluster, kind, contents, status):
+    restart = "(service stop fs; sleep 1; until ls /data; do sleep 0.1; done) >/dev/null 2>&1"
+    said = shell(cluster, f"printf '{contents}' >/data/taken; flock_taker {kind} /data/taken '{restart}'; echo $?", 2)
+    assert said.split()[-1] == str(status)
+    cluster.wait_until(lambda: cluster.exec(2, "ls /data").status == 0, "the server is back", HANG_S)
+
+
+def test_a_script_ends_with_its_flock_in_tmp(logs):
+    with booted(logs, 2) as cluster:
+        script = "exec 9>/tmp/lock; flock 9; touch /data/held; exec sleep 999"
+        cluster.type(2, f"sh -c '{script}' </dev/null >/dev/null 2>&1 &\n")
+        cluster.wait_until(lambda: cluster.exec(1, "ls /data/held").status == 0, "the lock is held", HANG_S)
+        cluster.type(2, "service stop names\n")
+        cluster.wait_until(lambda: "has ended with its flock" in cluster.exec(1, "log --node 2").text, "it is killed", HANG_S)
+
+
+def test_a_flock_that_cannot_be_guarded_is_refused(logs):
+    with booted(logs, 1, mem=128) as cluster:
+        said = shell(cluster, "flock_hoard /tmp/hoard 'flock /data/late echo unguarded 2>&1; true'")
+        assert said.startswith("flock: can't lock the file: No locks available")
+
+
 def test_a_server_that_spins_leaves_time_for_programs(tmp_path, logs):
     built = pathlib.Path(paths.build_folder())
     manifest = b"level 5\nprogram bin/wrong_values\nargs spin\nmemory 4M\npriority 22\nrestart never\n"

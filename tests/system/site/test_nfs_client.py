@@ -176,13 +176,13 @@ def test_a_lock_is_kept_or_its_holder_fails_when_the_server_restarts(sh, server,
     script = ("exec 3>>lock; flock 3; touch held; until [ -e restarted ]; do sleep 0.2; done;"
               "flock -n lock echo taken; echo data >&3 && echo written; true")
     with ThreadPoolExecutor(1) as pool:
-        program = pool.submit(here, script)
+        program = pool.submit(here, f"sh -c '{script}' || echo Killed")
         sh.until((here.real / "held").exists, "the lock is held")
         server.kill()
         server.start()
         (here.real / "restarted").touch()
         words = program.result().split()
-    assert ("taken" in words) != ("written" in words)
+    assert words == ["written"] or ("Killed" in words and "written" not in words)
 
 
 def test_a_program_that_waits_for_a_dead_server_can_be_killed(sh, server, here):

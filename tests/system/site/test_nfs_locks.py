@@ -5,6 +5,7 @@ from nfs_server import Lock
 from nfs_site import HOST, cluster_with_server, with_servers
 
 WHOLE = (0, None)
+KILLED = "status 137"
 
 
 @with_servers("ganesha", "nat")
@@ -35,13 +36,14 @@ def linux(server):
 
 
 class Holder:
-    """A shell that has a lock. Once told to finish, it writes through its descriptor and reports the outcome."""
+    """A shell that has a lock. Once told to finish, it writes through its descriptor and reports the outcome.
+    With `guarded`, it writes that file instead."""
 
-    def __init__(self, sh, node, path, option="-x"):
+    def __init__(self, sh, node, path, option="-x", guarded="&3"):
         self.sh, self.node, self.mark = sh, node, f"/tmp/{path.replace('/', '-')}"
         script = (f"exec 3<>{path}; flock {option} 3; touch {self.mark}.held; until [ -e {self.mark}.end ]; do sleep 0.1; done;"
-                  f"if echo data >&3; then r=kept; else r=lost; fi; exec 3>&-; echo $r >{self.mark}.result")
-        sh.cluster.type(node, f"sh -c '{script}' &\r")
+                  f"if echo data >{guarded}; then r=kept; else r=failed; fi; exec 3>&-; echo $r >{self.mark}.result")
+        sh.cluster.type(node, f"(sh -c '{script}' || echo status $? >{self.mark}.result) &\r")
         sh.until(lambda: "held" in sh(f"ls {self.mark}.held 2>/dev/null; true", node), "the lock is held")
 
     def finish(self):
@@ -124,7 +126,7 @@ def test_a_holder_that_misses_the_grace_period_fails(sh, linux):
         linux.kill()
         linux.start()
     successor = Holder(sh, 3, "/net/open/missed")
-    assert [holder.finish() for holder in (*holders, successor)] == ["lost", "lost", "kept"]
+    assert [holder.finish() for holder in (*holders, successor)] == [KILLED, KILLED, "kept"]
     await_no_locks(sh, linux)
 
 
@@ -162,9 +164,19 @@ def test_cluster_locks_end_with_their_node(sh):
 
 
 def test_a_paused_node_does_not_write_under_a_cluster_lock_that_it_has_lost(sh, server):
-    holder = Holder(sh, 2, "/net/own/paused")
+    holders = [Holder(sh, 2, "/net/own/paused"), Holder(sh, 2, "/net/own/mutex", guarded="/net/own/guarded")]
     sh.cluster.pause(2)
-    sh("flock /net/own/paused sh -c 'echo successor >/net/own/paused'")
+    sh("cd /net/own; flock paused flock mutex sh -c 'echo successor >paused; echo successor >guarded'")
     sh.cluster.resume(2)
-    assert holder.finish() == "lost" and (server.folder / "open/paused").read_text() == "successor\n"
+    assert [holder.finish() for holder in holders] == [KILLED, KILLED]
+    assert [(server.folder / "open" / name).read_text() for name in ("paused", "guarded")] == ["successor\n"] * 2
+    assert "since its flock is lost" in sh("log", 2)
     assert is_free(sh, "/net/own/paused", 2)
+
+
+def test_a_script_ends_with_the_client_that_has_its_lock(sh, server):
+    holder, other = Holder(sh, 2, "/net/own/ended", guarded="/dev/null"), Holder(sh, 2, "/net/open/other")
+    sh("service stop nfs-own", 2)
+    sh.until(lambda: is_free(sh, "/net/own/ended"), "the lock has ended")
+    assert [holder.finish(), other.finish()] == [KILLED, "kept"]
+    await_no_locks(sh, server)

@@ -279,6 +279,23 @@ def test_key_rotation_server_restart_and_partition(cluster):
     run(cluster, 3, "fs_load verify /data/later 4")
 
 
+def test_a_script_ends_with_the_lease_under_its_flock(cluster):
+    """It keeps trying to write, so it would take the first moment of the new lease."""
+    script = ("exec 9>/data/mutex; flock 9; touch /data/inside; "
+              "until [ -e /data/guarded ] && echo stale >/data/guarded; do :; done 2>/dev/null")
+    cluster.type(3, f"(sh -c '{script}'; echo $? >/tmp/status) &\n")
+    cluster.wait_until(lambda: cluster.exec(1, "ls /data/inside", limit=HANG_S).status == 0, "it has the lock", HANG_S)
+    cluster.pause(3)
+    try:
+        run(cluster, 1, "flock /data/mutex sh -c 'echo successor >/data/guarded'")
+    finally:
+        cluster.resume(3)
+    ended = cluster.wait_until(lambda: run(cluster, 3, "cat /tmp/status 2>/dev/null; true").split(), "it ends", HANG_S)
+    wait_healthy(cluster)
+    assert (ended[-1], run(cluster, 1, "cat /data/guarded")) == ("137", "successor\n")
+    assert "since its flock is lost" in run(cluster, 3, "log")
+
+
 @pytest.mark.gate
 def test_a_paused_task_cannot_write_after_its_successor(joined):
     """On a new cluster: the shared one has a replaced disk, whose node may not vote yet."""

@@ -222,6 +222,8 @@ void restored_set(uint64_t id, handle_t handle);
 handle_t restored(uint64_t id); /* HANDLE_NONE: not yet */
 handle_t make_ended(const struct captured_object *object);
 
+/* After a lock was taken again. If it is a flock, its loss kills the task's programs that have the file. */
+void lock_guard(handle_t file, const struct saved_lock *lock);
 void layers_restore(void);
 void nodes_restore(void);
 handle_t node_memory(uint64_t serial);

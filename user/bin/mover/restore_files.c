@@ -11,6 +11,7 @@
 #include <idl/file.h>
 #include <idl/images.h>
 #include <idl/names.h>
+#include <idl/process.h>
 #include <idl/special.h>
 #include <os/memory.h>
 #include <stdlib.h>
@@ -453,6 +454,12 @@ static handle_t open_counter(struct saved_file saved)
     return counter;
 }
 
+void lock_guard(handle_t file, const struct saved_lock *lock)
+{
+    if (lock->owner == FILE_LOCK_FLOCK)
+        must(process_flock_needed(mover.control, DEADLINE_NEVER, file), "guard a flock");
+}
+
 handle_t file_restore(const struct endpoint_record *endpoint, const struct saved_file *saved)
 {
     char path[SAVED_PATH_BYTES];
@@ -480,8 +487,10 @@ handle_t file_restore(const struct endpoint_record *endpoint, const struct saved
     const handle_t file = open_at(names(), path_of_id(saved->node, path), saved);
     if (saved->flags & OPEN_UNNAMED)
         must_for(server_load(file, SAVED_FILE, mover.task, saved, sizeof *saved, HANDLE_NONE, NULL, NULL), path);
-    IMAGE_EACH (const struct saved_lock, lock, RECORD_LOCK, id)
+    IMAGE_EACH (const struct saved_lock, lock, RECORD_LOCK, id) {
         must_for(file_lock(file, DEADLINE_NEVER, (uint32_t)lock->type, false, lock->owner, lock->first, lock->last),
                  path);
+        lock_guard(file, lock);
+    }
     return file;
 }

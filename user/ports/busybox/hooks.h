@@ -40,6 +40,7 @@ int shell_open_target(const char *path, unsigned mode, const struct stat *preser
 
 /* lost_lock.c: returns -1 with errno if the lock on this readable file has been lost, and otherwise 0. */
 int shell_check_lock(int fd);
+void shoal_flock_spare_caller(int fd); /* of <shoal/fd.h> */
 
 /* mounts.c: whether a file with this st_dev is in an NFS mount. */
 int shell_is_in_mount(unsigned long device);

@@ -163,3 +163,5 @@ err_t host_lock_newest(struct fs *fs, struct lock_name name, uint64_t *fence);
 /* Linearizable. Keeps those of the nodes whose lock fs_lock_name(kind, 0, node) is held. */
 err_t host_locks_keep_held(struct fs *fs, const char *kind, struct node_set *nodes);
 void host_lock_await_loss(struct fs *fs, struct grant grant);
+/* Blocks. The node's lease has ended, and every flock with it. Returns whether a program was killed for that. */
+bool host_stop_flock_holders(struct fs *fs);

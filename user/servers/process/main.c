@@ -19,8 +19,8 @@ static void on_notified(struct server *s, uint64_t bits)
         children_check(bits);
     if (bits & BIT_SAMPLE)
         activity_sample();
-    if (bits & BIT_FLOCKS_LOST)
-        flocks_lost();
+    if (bits & BIT_SERVER_ENDED)
+        flocks_sweep();
     if (bits & BIT_PLACED)
         jobs_placed();
     if (bits & BIT_STOP) {
@@ -79,7 +79,8 @@ _Noreturn void os_main(const struct startup *startup)
     static const struct service services[] = {
         PROCESS_SERVED_BY(&process_handlers), CONTROL_SERVED_BY(&control_handlers),
         CAPTURE_SERVED_BY(&capture_handlers), FILE_SERVED_BY(&reference_handlers),
-        TRACING_SERVED_BY(&tracing_handlers), SAMPLING_SERVED_BY(&sampling_handlers)};
+        TRACING_SERVED_BY(&tracing_handlers), SAMPLING_SERVED_BY(&sampling_handlers),
+        FLOCKS_SERVED_BY(&flocks_handlers)};
     server_state.jobs_budget = os_startup_handle(STARTUP_EXTRA);
     const uint32_t restarts = count_restarts(startup);
     serials_start(restarts);

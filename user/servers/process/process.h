@@ -14,6 +14,7 @@
 #include <idl/capture.h>
 #include <idl/control.h>
 #include <idl/file.h>
+#include <idl/flocks.h>
 #include <idl/process.h>
 #include <os/serve.h>
 
@@ -24,7 +25,7 @@
 #define BIT_CHILDREN     48u /* a child's end sets bit (its index modulo this) */
 #define BIT_SAMPLE       (1ull << 50)
 #define BIT_PLACED       (1ull << 51)
-#define BIT_FLOCKS_LOST  (1ull << 53)
+#define BIT_SERVER_ENDED (1ull << 53)
 #define BIT_STOP         (1ull << 52)
 
 enum child_state {
@@ -248,8 +249,10 @@ void family_ended(struct child *c);
 
 /* flocks.c */
 PROCESS_HANDLER(flock);
+PROCESS_HANDLER(flock_needed);
+extern const struct flocks_server flocks_handlers;
 void flocks_recover(void); /* at the start */
-void flocks_lost(void);    /* at BIT_FLOCKS_LOST */
+void flocks_sweep(void);   /* at BIT_SERVER_ENDED */
 
 /* groups.c: process groups, sessions and signals. */
 PROCESS_HANDLER(signal);

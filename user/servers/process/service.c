@@ -250,6 +250,7 @@ const struct process_server process_handlers = {
     .wait = serve_wait,
     .child_options = serve_child_options,
     .flock = serve_flock,
+    .flock_needed = serve_flock_needed,
     .signal = serve_signal,
     .signal_extended = serve_signal_extended,
     .identity = serve_identity,

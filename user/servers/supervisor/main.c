@@ -199,6 +199,19 @@ static err_t handle_device(struct request *r, const struct supervisor_device_in 
     return E_OK;
 }
 
+static err_t handle_watch_ends(struct request *r, const struct supervisor_watch_ends_in *in,
+                               struct supervisor_watch_ends_out *out)
+{
+    const struct instance *caller = caller_of(r);
+    if (!caller || strcmp(caller->name, "process") != 0)
+        return E_ACCESS;
+    if (supervisor.ends_watcher)
+        os_handle_close(supervisor.ends_watcher);
+    supervisor.ends_watcher = request_take(r, in->notification);
+    supervisor.ends_bits = in->bits;
+    return E_OK;
+}
+
 const struct supervisor_server supervisor_handlers = {.publish = handle_publish,
                                                       .lookup = handle_lookup,
                                                       .services = handle_services,
@@ -211,6 +224,7 @@ const struct supervisor_server supervisor_handlers = {.publish = handle_publish,
                                                       .driver = handle_driver,
                                                       .device = handle_device,
                                                       .patience = handle_patience,
+                                                      .watch_ends = handle_watch_ends,
                                                       .lasting_budget = lasting_budget,
                                                       .keep = lasting_keep,
                                                       .kept = lasting_kept,

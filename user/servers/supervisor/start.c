@@ -344,6 +344,8 @@ void instance_ended(uint32_t index)
         os_log_event(event_of_end(&info), severity_of_end(&info), "supervisor: %s ended: %s", instance->name,
                      instance->last_end);
     take_down(index);
+    if (supervisor.ends_watcher)
+        (void)os_signal(supervisor.ends_watcher, supervisor.ends_bits);
     instances_wake();
 }
 

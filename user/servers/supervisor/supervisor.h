@@ -62,6 +62,8 @@ struct waiting_lookup {
 
 struct supervisor {
     handle_t endpoint, notification, jobs_budget, bundle_memory;
+    handle_t ends_watcher; /* the Notification of supervisor.watch_ends */
+    uint64_t ends_bits;
     struct bundle_tree bundle;
     uint32_t manifest_count, instance_count;
     struct manifest manifests[SERVICES_MAX];

@@ -97,6 +97,7 @@ static void restore_locks(const struct data_file *saved, handle_t file, bool is_
         if (err == E_AGAIN)
             fail(MOVER_FAILED, "another program holds a lock on " STORE_MOUNT "%.100s", saved->path);
         must(err, "lock a file in " STORE_MOUNT " again");
+        lock_guard(file, lock);
     }
     if (is_same_volume)
         require_locks_unbroken(saved);

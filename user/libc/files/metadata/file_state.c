@@ -6,6 +6,7 @@
 #include <idl/file.h>
 #include <idl/fs.h>
 #include <idl/process.h>
+#include <os/spawn.h>
 #include <os/startup.h>
 #include <os/syscall.h>
 #include <shoal/fd.h>
@@ -400,16 +401,42 @@ int lockf(int fd, int command, off_t length)
     return lock.l_type == F_UNLCK ? 0 : libc_fail(EACCES);
 }
 
-/* The lock holds whatever the answer is. */
-static void report_flock(int fd, bool is_held)
+enum flock_report { FLOCK_RELEASED, FLOCK_NEEDED, FLOCK_CHECKED_BY_CALLER };
+
+/* E_FULL: the process server cannot guard the lock. E_IO: the lock has ended with its server. */
+static err_t report_flock(int fd, enum flock_report report)
 {
     struct open_file *file = file_for_io(fd);
-    struct stat status;
+    handle_t server;
+    err_t err;
     if (!file)
-        return;
-    if (file->device ? file->device == FILE_DEVICE_DATA : !fstat(fd, &status) && status.st_dev == FILE_DEVICE_DATA)
-        (void)process_flock(libc_process_server(), DEADLINE_NEVER, file->handle, is_held);
+        return E_BAD_HANDLE;
+    do {
+        server = libc_process_server();
+        if (report == FLOCK_NEEDED)
+            err = process_flock_needed(server, DEADLINE_NEVER, file->handle);
+        else
+            err = process_flock(server, DEADLINE_NEVER, file->handle, report != FLOCK_RELEASED);
+    } while (err == E_INTERRUPTED || err == E_DROPPED || (err && process_server_has_restarted(server)));
+    const bool has_ended = err && !os_endpoint_is_alive(file->handle);
     file_release(file);
+    if (has_ended)
+        return E_IO;
+    if (!err || !server || err == E_ACCESS || err == E_NOT_SUPPORTED) /* a server, or a file of another node */
+        return E_OK;
+    return E_FULL;
+}
+
+/* A reader that locks its own input, as HDF5 does, learns of a loss when a read fails. It need not be killed. */
+static bool locks_its_input(int fd, int operation)
+{
+    struct stat status;
+    return operation == LOCK_SH && !fstat(fd, &status) && S_ISREG(status.st_mode) && status.st_size > 0;
+}
+
+void shoal_flock_spare_caller(int fd)
+{
+    (void)report_flock(fd, FLOCK_CHECKED_BY_CALLER);
 }
 
 int flock(int fd, int operation)
@@ -422,6 +449,14 @@ int flock(int fd, int operation)
         return libc_fail(EINVAL);
     if (set_lock(fd, &lock))
         return -1;
-    report_flock(fd, operation != LOCK_UN);
-    return 0;
+    if (operation == LOCK_UN) {
+        (void)report_flock(fd, FLOCK_RELEASED);
+        return 0;
+    }
+    const err_t err = report_flock(fd, locks_its_input(fd, operation) ? FLOCK_CHECKED_BY_CALLER : FLOCK_NEEDED);
+    if (err) {
+        lock.type = FILE_UNLOCKED;
+        (void)send_lock(fd, &lock);
+    }
+    return lock_result(err);
 }

@@ -13,6 +13,10 @@ handle_t shoal_fd_handle(int fd);
  * call; 0 if there was none. The caller reports it: exit no longer does. */
 int shoal_take_write_error(void);
 
+/* After a successful flock: its loss does not kill the caller, which promises to notice that itself. Reads of the file
+ * then fail. The other programs that have the descriptor are still killed. */
+void shoal_flock_spare_caller(int fd);
+
 /* The service behind /data on the node that this process runs on. The caller closes the handle. */
 err_t shoal_data_service(handle_t *service_out);
 

@@ -14,7 +14,8 @@
  *    confirmation, so that /data stays writable. The server cannot learn whether it has lost such a lease, so it
  *    assumes that at each new epoch, and when the lock service does not answer. A successor that begins no epoch is
  *    protected only while the old holder cannot reach that service. From format level 7 on, the tables keep a
- *    reserve for these locks (FILE_LEASE_PREFIX). */
+ *    reserve for these locks (FILE_LEASE_PREFIX).
+ * 5. The programs that rely on a flock are killed before the next lease is requested, so they change no file in it. */
 #include "quorum/lease.h"
 #include "peers/roster.h"
 
@@ -75,6 +76,8 @@ void lease_task(struct fs *fs, void *unused)
         fs->lease->grant = grant;
         fs->lease->epoch = 0;
         host_lock_await_loss(fs, grant);
+        if (host_stop_flock_holders(fs))
+            fs->lease->tenure++; /* for what they have begun since a confirmation has shown the loss */
         note_loss(fs, grant.fence);
         host_unlock(fs, lease_name(fs), grant);
     }

@@ -69,6 +69,9 @@ err_t cluster_service_key(uint64_t *id, uint8_t key[32]);
 /* E_NO_RIGHT unless a client's handle to the cluster service has one of the classes, for all names. */
 err_t cluster_require(handle_t authority, uint32_t any_of_classes);
 
+/* lost_flocks.c. Once for an open file, before its first flock. E_FULL: it must not get one. */
+err_t lost_flocks_watch(uint64_t badge);
+
 /* transport.c */
 void transport_listen(void *unused);
 /* Closes connections to nodes that are down or have restarted, and those made with a dropped key. */
@@ -103,7 +106,7 @@ err_t request_open(struct request *r, const struct directory_open_at_in *in, str
 err_t badge_require_room(uint32_t user); /* before an open that may create or truncate the file */
 err_t badge_create(struct opener *opener, handle_t *handle);
 err_t badge_hold(uint64_t badge);
-void badge_note_lock(uint64_t badge, const struct range_lock *lock); /* before it is requested */
+err_t badge_note_lock(uint64_t badge, const struct range_lock *lock); /* before it is requested */
 void badge_release(uint64_t badge);
 /* Its last handle has gone, and badge_release is to follow. True: that may release locks. */
 bool badge_close(uint64_t badge);

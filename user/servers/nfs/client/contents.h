@@ -87,6 +87,8 @@ bool locks_are_held(const struct opened *file);
 bool locks_are_lost(const struct opened *file);
 /* Blocks until the locks taken through this file are confirmed. E_IO if one is lost. */
 err_t locks_check(const struct opened *file);
+/* Blocks until each flock of Shoal's `user` is confirmed, or has been reported as lost. */
+err_t locks_await_flocks(uint32_t user);
 /* Whether the file has locks that are not confirmed in the present term. */
 bool locks_are_in_doubt(const struct inode *inode);
 /* Blocks. Takes over a file of which an earlier process of this client has left a note, and releases what it held. */

@@ -15,6 +15,9 @@ void host_report(enum net_mount_state state, const char *reason);
 bool host_start_thread(void (*run)(void *), void *argument); /* also without the global mutex */
 void host_warn(const char *text);
 void host_report_event(const struct file_event *event); /* to the node's watches */
+/* Kills the programs that rely on the flock of this open file. It keeps the global mutex, so that no request of theirs
+ * is served meanwhile. */
+void host_report_lost_flock(uint64_t file, uint32_t user);
 void host_random(void *to, size_t bytes);
 
 /* Without the global mutex; both block. */

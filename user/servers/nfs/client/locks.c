@@ -12,7 +12,9 @@
  * file until it is released.
  * 6. If the arbiter keeps locks after their client's end, the cluster has a *note* of each locked file. The node's next
  *    client settles those files. A note outlasts its locks by some seconds, since most files are locked again soon.
- * 7. An account gets only its share of the waiters, and of the keys that notes and the cluster's arbiter take. */
+ * 7. An account gets only its share of the waiters, and of the keys that notes and the cluster's arbiter take.
+ * 8. A flock usually protects other files than its own. So its loss is reported, which kills those who rely on it, and
+ *    its account changes nothing in the mount until it is confirmed. */
 #include <base/compare.h>
 #include <stdlib.h>
 
@@ -30,6 +32,7 @@ struct held {
     struct list in_inode;
     struct vfs_lock lock;
     const struct identity *who;
+    uint32_t user; /* Shoal's id of the opener */
     bool is_lost;
 };
 
@@ -208,6 +211,8 @@ static bool is_confirmed(const struct locks *l)
 static void lose(struct locks *l, struct held *h)
 {
     h->is_lost = true;
+    if (h->lock.owner == FILE_LOCK_FLOCK)
+        host_report_lost_flock(h->lock.file, h->user);
     unsettle(l, h->lock.first, h->lock.last);
     writes_fence(l->inode);
     host_warn("a lock is lost; reads and writes of its holder now fail");
@@ -549,7 +554,7 @@ static struct held held_for(const struct opened *file, struct vfs_lock lock)
     lock.file = file->id;
     if (lock.last >= INT64_MAX)
         lock.last = UINT64_MAX; /* to the server, both are the end of the file */
-    return (struct held){.lock = lock, .who = file->who};
+    return (struct held){.lock = lock, .who = file->who, .user = file->user};
 }
 
 err_t locks_set(struct opened *file, struct vfs_lock lock, bool waits)
@@ -666,6 +671,42 @@ err_t locks_check(const struct opened *file)
     const err_t err = await_confirmation(l);
     leave(l);
     return !err && locks_are_lost(file) ? E_IO : err;
+}
+
+static bool has_flock_of(const struct locks *l, uint32_t user)
+{
+    list_for_each(item, &l->held)
+    {
+        const struct held *h = held_of(item);
+        if (h->lock.owner == FILE_LOCK_FLOCK && h->user == user && !h->is_lost)
+            return true;
+    }
+    return false;
+}
+
+static struct locks *find_doubtful_flock(uint32_t user)
+{
+    if (list_empty(&locked))
+        return NULL;
+    const uint64_t term = the_mount.arbiter->term();
+    list_for_each(item, &locked)
+    {
+        struct locks *l = container_of(item, struct locks, in_all);
+        if (l->arbiter == the_mount.arbiter && (!term || l->term != term) && has_flock_of(l, user))
+            return l;
+    }
+    return NULL;
+}
+
+err_t locks_await_flocks(uint32_t user)
+{
+    for (struct locks *l = find_doubtful_flock(user); l; l = find_doubtful_flock(user)) {
+        l->visitors++;
+        const err_t err = await_confirmation(l);
+        leave(l);
+        TRY(err);
+    }
+    return E_OK;
 }
 
 /* ---- locks that an earlier client has left ---- */

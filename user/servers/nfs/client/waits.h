@@ -32,8 +32,8 @@ void client_will_block(void); /* other than in a wait of this file */
 /* Returns the thread's previous caller. Without one, its waits cannot fail. */
 const struct caller *client_work_for(const struct caller *caller);
 
-/* Before the thread changes anything at the server for its caller. After an error it must not. `is_guess`: the change
- * may turn out to be none, and after E_AGAIN the thread finds that out first. */
+/* Blocks. Before the thread changes anything at the server for its caller. After an error it must not. `is_guess`: the
+ * change may turn out to be none, and after E_AGAIN the thread finds that out first. */
 err_t client_announce_change(bool is_guess);
 
 /* Both block, and may return without cause. */

@@ -6,6 +6,7 @@
 #include <base/compare.h>
 #include <malloc.h>
 #include <mounts/client.h>
+#include <os/flocks.h>
 #include <os/log.h>
 #include <os/service.h>
 #include <os/startup.h>
@@ -94,6 +95,11 @@ void host_report(enum net_mount_state new_state, const char *reason)
 void host_warn(const char *text)
 {
     os_log_at(LOG_SEVERITY_WARNING, "%s: %s", mount_path, text);
+}
+
+void host_report_lost_flock(uint64_t file, uint32_t user)
+{
+    (void)os_report_lost_flock(server_endpoint, file, user);
 }
 
 /* ---- requests ---- */

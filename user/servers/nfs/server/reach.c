@@ -12,9 +12,17 @@ static err_t record(const struct request *r)
     return reply_may_reach(r->reply, REACH_UNJOURNALED, 0) ? E_OK : E_INTERRUPTED;
 }
 
+/* A caller that has relied on a lost flock is gone afterwards. */
+static err_t await_flocks(const struct request *r, uint32_t user)
+{
+    TRY(locks_await_flocks(user));
+    return reply_wanted(r->reply) ? E_OK : E_INTERRUPTED;
+}
+
 err_t reach_change_path(const struct caller *caller, bool is_guess)
 {
     const struct worker *w = container_of(caller, struct worker, caller);
+    TRY(await_flocks(w->request, w->walk.client.user));
     if (!request_mark(w->request).journal || w->bind & OPEN_TASK_OUTPUT)
         return E_OK;
     if (is_guess)
@@ -24,6 +32,7 @@ err_t reach_change_path(const struct caller *caller, bool is_guess)
 
 static err_t change_file(const struct request *r, bool is_exempt)
 {
+    TRY(await_flocks(r, worker_of(r)->file->user));
     const struct task_mark mark = request_mark(r);
     if (mark.task)
         worker_of(r)->file->task = mark.task;

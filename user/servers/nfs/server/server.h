@@ -90,7 +90,7 @@ err_t special_open_socket(const struct walk *w, struct inode *inode, handle_t *s
 /* Makes the name of a socket. */
 err_t special_bind(struct walk *w, const struct vfs_path *path, uint32_t mode, handle_t socket);
 
-/* reach.c. After an error, the request must change nothing. */
+/* reach.c. All block. After an error, the request must change nothing. */
 err_t reach_change_path(const struct caller *caller, bool is_guess); /* see client_announce_change */
 err_t reach_change_file(const struct request *r);
 err_t reach_write(const struct request *r, uint64_t offset);

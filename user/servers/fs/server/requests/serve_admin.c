@@ -104,15 +104,6 @@ static err_t on_scrub(struct request *r, const struct fs_scrub_in *in, struct fs
     return sweep_everywhere(&the_fs, FS_SCRUB);
 }
 
-static err_t on_await_end(struct request *r, const struct fs_await_end_in *in, struct fs_await_end_out *out)
-{
-    static handle_t waiting;
-    if (waiting)
-        os_handle_close(waiting);
-    waiting = request_keep(r);
-    return REPLY_LATER;
-}
-
 static err_t on_scrubbing(struct request *r, const struct fs_scrubbing_in *in, struct fs_scrubbing_out *out)
 {
     return audit_find_scrub(&the_fs, &out->is_scrubbing);
@@ -155,6 +146,5 @@ const struct fs_server admin_handlers = {.holders = on_holders,
                                          .sync = on_sync,
                                          .scrub = on_scrub,
                                          .scrubbing = on_scrubbing,
-                                         .await_end = on_await_end,
                                          .abandon = on_abandon,
                                          .fence = on_fence};

@@ -17,7 +17,7 @@ struct badge {
     uint64_t inode;
     uint64_t close_number; /* not 0: it is in `unlocking` */
     uint32_t refs;
-    bool is_locker;
+    bool is_locker, has_asked_for_flock;
     struct opener opener; /* its id is the badge */
 };
 
@@ -115,13 +115,20 @@ err_t badge_hold(uint64_t badge)
     return found ? E_OK : E_BAD_HANDLE;
 }
 
-void badge_note_lock(uint64_t badge, const struct range_lock *lock)
+err_t badge_note_lock(uint64_t badge, const struct range_lock *lock)
 {
     struct badge *found = *find(badge);
-    if (found->is_locker || lock->type == FILE_UNLOCKED || lock->owner == FS_LOCK_MAPPING)
-        return;
+    if (lock->type == FILE_UNLOCKED || lock->owner == FS_LOCK_MAPPING)
+        return E_OK;
+    if (lock->owner == FILE_LOCK_FLOCK && !found->has_asked_for_flock) {
+        TRY(lost_flocks_watch(badge));
+        found->has_asked_for_flock = true;
+    }
+    if (found->is_locker)
+        return E_OK;
     found->is_locker = true;
     lockers_add(found->opener.user);
+    return E_OK;
 }
 
 void badge_release(uint64_t badge)

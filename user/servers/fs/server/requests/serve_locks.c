@@ -119,7 +119,7 @@ err_t serve_lock(struct request *r, const struct file_lock_in *in, struct file_l
     struct opener *o = badge_opener(r->badge);
     if (lock.type == FILE_LOCK_EXCLUSIVE && in->owner != FS_LOCK_MAPPING && !o->file->inode.value->snapshot)
         TRY(journal_lock(&the_fs, writer, o->file->id));
-    badge_note_lock(r->badge, &lock);
+    TRY(badge_note_lock(r->badge, &lock));
     badges_await_closes(o->file->id, o->id, host_now() + PATIENCE); /* saves a refused attempt */
     err_t err = opener_lock(o, &lock, LOCK_TRY, task);
     if (err == E_AGAIN && !in->wait)

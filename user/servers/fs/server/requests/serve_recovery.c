@@ -283,7 +283,7 @@ static err_t on_lock(struct request *r, const struct recovery_lock_in *in, struc
         return E_INVALID;
     struct range_lock lock = {
         .owner = saved.owner, .first = saved.first, .last = saved.last, .type = (uint8_t)saved.type};
-    badge_note_lock(o->id, &lock);
+    TRY(badge_note_lock(o->id, &lock));
     return opener_lock(o, &lock, LOCK_TRY, in->task);
 }
 
