@@ -82,13 +82,13 @@ static void skip_configuration(struct reader *r)
 
 /* ---- large values ---- */
 
-static void defer_key(struct reader *r, uint64_t revision, const char *name)
+static void defer_key(struct reader *r, uint64_t revision, const char *name, long value_at)
 {
     if (!GROW_ARRAY(&r->long_keys, r->long_count, 1, realloc)) {
         r->error = "out of memory";
         return;
     }
-    r->long_keys[r->long_count] = (struct long_key){revision, ftell(r->file) - SHOAL_VALUE_MAX, strdup(name)};
+    r->long_keys[r->long_count] = (struct long_key){revision, value_at, strdup(name)};
     require(r, r->long_keys[r->long_count++].name, "out of memory");
 }
 
@@ -154,14 +154,15 @@ static void read_key(struct reader *r, struct wire_reader *fields)
     wire_get_bytes(fields, name, name_bytes);
     size_t bytes = wire_get_u16(fields);
     const uint8_t *value = wire_take(fields, bytes);
-    if (wire_left(fields))
+    const size_t bytes_after = wire_left(fields);
+    if (bytes_after)
         wire_get_u16(fields); /* the account for whose share it counts */
     if (!require(r, wire_done(fields) && bytes <= SHOAL_VALUE_MAX, damaged))
         return;
     if (!is_system_key(name, name_bytes))
         r->summary.keys++;
     if (bytes == SHOAL_VALUE_MAX)
-        defer_key(r, revision, name);
+        defer_key(r, revision, name, ftell(r->file) - (long)(bytes + bytes_after));
     else if (r->visit)
         r->error = r->visit(r->context, name, value, bytes);
 }
