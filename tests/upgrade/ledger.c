@@ -6,6 +6,7 @@
 #include <assert.h>
 #include <fcntl.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/inotify.h>
 #include <sys/mman.h>
@@ -21,6 +22,7 @@ struct belongings {
     int file;                           /* in /tmp, with an extended attribute */
     int queue, watch;                   /* of inotify, on that file */
     int pipe;                           /* PREFIX.pipe */
+    int master, slave;                  /* of a terminal with unread output */
     int sealed, packets[2], sockets[2]; /* of a Linux program */
 };
 
@@ -112,6 +114,11 @@ static struct belongings acquire(const char *prefix)
     const int made = mkfifo(path_of(prefix, "pipe"), 0644);
     held.pipe = open(path_of(prefix, "pipe"), O_RDWR);
     assert(held.watch >= 0 && made == 0 && held.pipe >= 0);
+    held.master = posix_openpt(O_RDWR | O_NOCTTY);
+    const int unlocked = unlockpt(held.master);
+    held.slave = open(ptsname(held.master), O_RDWR | O_NOCTTY);
+    const ssize_t shown = write(held.slave, "seen", 4);
+    assert(unlocked == 0 && shown == 4);
 #ifdef __linux__
     acquire_linux_state(&held);
 #endif
@@ -134,6 +141,9 @@ static void verify(const struct belongings *held)
     assert(bytes == 1);
     bytes = read(held->pipe, value, sizeof value);
     assert(bytes == 1 && value[0] == 'x');
+
+    bytes = read(held->master, value, sizeof value);
+    assert(bytes == 4 && memcmp(value, "seen", 4) == 0);
 #ifdef __linux__
     verify_linux_state(held);
 #endif

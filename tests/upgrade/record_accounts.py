@@ -1,4 +1,4 @@
-"""Records a group with its files, image and quota, and the credentials that an account has added itself."""
+"""Records a group with its files, image and quota, the credentials that an account has added itself, and people's keys."""
 import json
 import pathlib
 from typing import Any
@@ -37,3 +37,13 @@ def record_self_service(out: pathlib.Path, as_alice: Login) -> dict[str, str]:
 def record_link(as_alice: Login) -> str:
     """Returns its token. The link expires after 12 hours, so `access list` must be recorded before it exists."""
     return as_alice("access dashboard").strip().partition("#token=")[2]
+
+
+def record_keys(logins: dict[str, Login]) -> dict[str, dict[str, str]]:
+    """Returns what each login prints of the keys that it has written. All have written `common`."""
+    for name, login in logins.items():
+        login(f"put {name}/text {name} && printf '\\0\\377{name}' | put {name}/bytes - && "
+              f"seq 2000 | put {name}/large - && put --sequence {name}/queue/ first && put common {name}")
+    return {name: {question: login(question) for question in
+                   (f"keys {name}/", f"get {name}/text", f"get {name}/bytes | od -c", f"get {name}/large | md5sum", "get common")}
+            for name, login in logins.items()}

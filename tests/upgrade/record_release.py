@@ -1,11 +1,13 @@
 #!/usr/bin/python3
 """Records everything that a release stores, with that release's own image and tools. Usage: record_release.py RELEASE TREE
 
-TREE is a copy of the release, 0.7 or later, after `make build sdk`. The archive fixtures/RELEASE-cluster.tar.xz holds
+TREE is a copy of the release, 0.8 or later, after `make build sdk setup-test`. The NFS server needs root.
+The archive fixtures/RELEASE-cluster.tar.xz holds
     cluster/       the runner's folder of three nodes, after a power cut with jobs running, queued and suspended
     mirror/        the runner's folder of a single node that mirrors /data and has a job history, after a power cut
     site/          the runner's folder of the nodes 1, 65 and 1000, which have a site's settings, after a power cut
     site.tar       their backup with --all; site_keys/ has the SSH keys of their accounts
+    encrypted/     the runner's folder of three nodes with encrypted disks, after a change of the key and a power cut
     disks/         the further disks of all those nodes
     tables.bak     a backup of its tables
     full.tar       a backup with --all, from before CHANGES and the saved tasks; incremental.tar adds those
@@ -25,8 +27,11 @@ import tempfile
 from collections.abc import Callable
 from typing import Any
 
-from record_accounts import GROUP_QUESTIONS, record_group, record_group_quota, record_link, record_self_service
+from record_accounts import GROUP_QUESTIONS, record_group, record_group_quota, record_keys, record_link, record_self_service
+from record_encrypted import record_encrypted
 from record_jobs import JOB_QUESTIONS, PLAN_QUESTIONS, PLANS, record_samples, record_waiting_jobs
+from record_members import PROGRAM as PAIR
+from record_members import record_members
 from record_mirror import record_mirror
 from record_site import record_site
 from recording import add_key, ask, await_stores, count_usage, create_disk, cut_power, output_of, say
@@ -111,8 +116,9 @@ def add_programs(cluster, out, tree):
     subprocess.run([tree / "tools/cluster", "--dir", cluster.folder, "image", "add", "tiny", root], check=True)
     say(cluster, "mkdir -m 777 /data/ledgers && seq 10000 12499 > /data/ledgers/input")
     cluster.copy_in(1, out / "ledger", PROGRAMS["sdk"])
-    subprocess.run([*compilers[out / "ledger"], "-Os", "-s", HERE / "attributes.c", "-o", out / "attributes"], check=True)
-    cluster.copy_in(1, out / "attributes", ATTRIBUTES)
+    for name, path in ("attributes", ATTRIBUTES), ("pair", PAIR):
+        subprocess.run([*compilers[out / "ledger"], "-Os", "-s", HERE / f"{name}.c", "-o", out / name], check=True)
+        cluster.copy_in(1, out / name, path)
 
 
 def record_full_backup(cluster: Any, out: pathlib.Path) -> dict[str, Any]:
@@ -187,10 +193,13 @@ def record_cluster(out, tree):
         say(cluster, command)
     for name, (node, _) in DISKS.items():
         say(cluster, f"disk init --yes {name}", node)
-    add_key(cluster, out / "user_key", "builder")("echo user > /data/mine")
+    as_user = add_key(cluster, out / "user_key", "builder")
+    as_user("echo user > /data/mine && (umask 077; echo closed > /data/closed) && run --job --wait --name built echo for builder")
     as_account = add_key(cluster, out / "account_key", "alice --role account")
     as_account("echo account > mine && run --job --wait --name private echo for alice")
-    add_key(cluster, out / "quota_key", "bob --role account")("seq 30000 > counted")
+    as_bob = add_key(cluster, out / "quota_key", "bob --role account")
+    as_bob("seq 30000 > counted")
+    own_keys = record_keys({"user_key": as_user, "account_key": as_account, "quota_key": as_bob})
     for command in POLICY:
         say(cluster, command)
     token = say(cluster, "access add-token deploy --role admin").split()[-1]
@@ -206,6 +215,7 @@ def record_cluster(out, tree):
     await_stores(cluster, len(NODES) + len(DISKS))
     archives = record_full_backup(cluster, out)
     tasks = record_tasks(cluster, as_account)
+    members = record_members(cluster, as_account)
     say(cluster, "job update late-sdk --env CHANGED=yes")  # its saved task keeps the earlier specification
     awaited = json.loads(say(cluster, "job show late-linux --json"))["id"]
     as_account(f"printf %s '{BATCH}' > batch.sh && "
@@ -215,7 +225,8 @@ def record_cluster(out, tree):
                "archives": archives, "quota": next(row for row in count_usage(cluster) if row["account"] == "bob"),
                "group_quota": record_group_quota(cluster), "disks": {name: node for name, (node, _) in DISKS.items()},
                "host_key": " ".join((out / "known_hosts").read_text().split()[1:3]), "cpu": CPU, "tasks": tasks,
-               "events": json.loads(say(cluster, "events --json")), "usage": record_usage(cluster)}
+               "events": json.loads(say(cluster, "events --json")), "usage": record_usage(cluster),
+               "own_keys": own_keys, "members": members}
     own_tokens["link"] = record_link(as_account)
     answers["saved_job"] = json.loads(say(cluster, "job show late-sdk --json"))
     jobs = json.loads(say(cluster, "job list --state active --json"))
@@ -244,16 +255,17 @@ def record_pxe(out, build):
 
 
 def main(release, tree):
-    sys.path.insert(0, str(tree / "tools"))
+    sys.path[:0] = [str(tree / folder) for folder in ("tools", "tests/system/support", "tests/system/site")]
     with tempfile.TemporaryDirectory(prefix="shoal-f") as name:
         out = pathlib.Path(name)
         answers = record_pxe(out, tree / "build") | record_cluster(out, tree) | record_mirror(out, CPU)
-        answers |= record_site(out, CPU, out / "ledger")
+        answers |= record_site(out, CPU, out / "ledger") | record_encrypted(out, CPU)
         (out / "answers.json").write_text(json.dumps(answers, indent=1))
         kept = ["answers.json", "tables.bak", "user_key", "account_key", "quota_key", "own_key", "pxe",
                 "full.tar", "incremental.tar", "shapes.tar.gz", "disks", "site.tar", "site_keys/carol_key", "site_keys/dave_key",
-                *(f"{folder}/node{node}/disk.img" for folder in ("cluster", "site") for node in NODES), "mirror/node1/disk.img",
-                *(f"{folder}/{file}" for folder in ("cluster", "mirror", "site")
+                *(f"{folder}/node{node}/disk.img" for folder in ("cluster", "site", "encrypted") for node in NODES),
+                "mirror/node1/disk.img", "encrypted/node1/key", "encrypted/node3/key",
+                *(f"{folder}/{file}" for folder in ("cluster", "mirror", "site", "encrypted")
                   for file in ("settings.json", "state.json", "key"))]
         # Without their holes, the disks are close enough for xz to store the replicas once.
         subprocess.run(["tar", "--sparse", "--hole-detection=raw", "-I", "xz --lzma2=preset=6,dict=64MiB", "-C", out, "-cf",

@@ -20,11 +20,12 @@ from shoalpxe.state import State
 from ssh_options import QUICK_EXCHANGE
 
 NODES = (1, 2, 3)
-LEVELS = {"0.2": 3, "0.3": 4, "0.4": 5, "0.5": 6, "0.6": 7, "0.7": 8}
+LEVELS = {"0.2": 3, "0.3": 4, "0.4": 5, "0.5": 6, "0.6": 7, "0.7": 8, "0.8": 9}
 BELOW_LEVEL_6 = [release for release, level in LEVELS.items() if level < 6]
 FROM_LEVEL_6 = [release for release, level in LEVELS.items() if level >= 6]
 FROM_LEVEL_7 = [release for release, level in LEVELS.items() if level >= 7]
 FROM_LEVEL_8 = [release for release, level in LEVELS.items() if level >= 8]
+FROM_LEVEL_9 = [release for release, level in LEVELS.items() if level >= 9]
 # The recorded mail relay is port 2525 of node 1. This answers there, and appends what it is sent to /tmp/mail.
 RELAY = r"""mkfifo /tmp/replies
 answer() {
@@ -150,6 +151,32 @@ def check_tasks_continue(cluster, answers, prefix):
         assert cluster.exec(1, f"job wait {name}", HANG_S).status == 0, shell(cluster, f"job logs --all {name}")
         assert shell(cluster, f"job logs --stdout {name}") == f"{first_line}second part\n{first_line}", name
         assert shell(cluster, f"cd /data/ledgers && cmp input {name}.copy && cat {name}.made") == "made\n", name
+
+
+def check_members_continue(cluster: Cluster, answers: Any) -> None:
+    """The jobs run tests/upgrade/pair.c on two nodes. The lost one had written its second part since its checkpoint."""
+    if "members" not in answers:  # before release 0.8
+        return
+    shell(cluster, "cd /data/ledgers && touch pair-suspended.2 pair-suspended.3 pair-lost.3 && job resume pair-suspended")
+    for name, first_lines in answers["members"].items():
+        assert cluster.exec(1, f"job wait {name}", HANG_S).status == 0, shell(cluster, f"job why {name}")
+        for rank in 0, 1:
+            written = shell(cluster, f"cat /data/ledgers/{name}.rank{rank}").splitlines()
+            assert written == [first_lines[rank], "second part", first_lines[1 - rank], "goodbye"], name
+
+
+def check_own_keys(cluster: Cluster, recorded: pathlib.Path, answers: Any, is_restored: bool = False) -> None:
+    """Two accounts and the user role each read the keys that they have written. A restore gives them new revisions."""
+    for key, asked in answers.get("own_keys", {}).items():
+        printed = {question: then for question, then in asked.items() if not is_restored or question.startswith("get ")}
+        assert ok(run(*ssh_with(recorded / key, cluster, answers), " && ".join(printed))) == "".join(printed.values()), key
+
+
+def check_user_role(cluster: Cluster, recorded: pathlib.Path, answers: Any) -> None:
+    if "own_keys" not in answers:  # before release 0.8
+        return
+    said = ok(run(*ssh_with(recorded / "user_key", cluster, answers), "cat /data/closed && job logs built"))
+    assert said == "closed\nfor builder\n"
 
 
 def check_saved_job(cluster: Cluster, answers: Any) -> None:
@@ -369,6 +396,9 @@ def test_the_disks_open(release, recorded, answers, machines, logs, cuts_power):
         check_credentials(cluster, recorded, answers)
         check_account_and_events(cluster, recorded, answers)
         check_tasks_continue(cluster, answers, "late")
+        check_members_continue(cluster, answers)
+        check_own_keys(cluster, recorded, answers)
+        check_user_role(cluster, recorded, answers)
         check_batch_job_runs(cluster, answers)
         check_quota(cluster, recorded, answers)
         shell(cluster, "seq 5000 | cmp - /data/new")
@@ -416,21 +446,35 @@ def test_the_backup_restores(recorded, answers, clocks, node):
     jobs = {job["name"]: job["state"] for job in json.loads(shell(cluster, "job list --json"))}
     assert (jobs["done"], jobs["failed"], jobs["queued"]) == ("succeeded", "failed", "pending")
     check_credentials(cluster, recorded, answers)
+    check_own_keys(cluster, recorded, answers, is_restored=True)
     if "archives" in answers:  # from release 0.5 on
         ok(cluster.ssh(1, "tar -C /data -xz", (recorded / "shapes.tar.gz").read_bytes()))
         check_answers(cluster, 1, answers["archives"]["shapes.tar.gz"])
 
 
+def complete_large_values(cluster: Cluster, answers: Any) -> None:
+    """`backup --all` of release 0.8 left out the first two bytes of an account's large value, and wrote the user id behind
+    the next 3,798. The rest must be whole."""
+    whole = "".join(f"{number}\n" for number in range(1, 2001)).encode()
+    for name in answers["own_keys"]:
+        stored = bytes.fromhex(shell(cluster, f"get {name}/large | od -An -v -tx1"))[:len(whole)]
+        assert stored[:3798] + stored[3800:] == whole[2:], name
+        ok(cluster.ssh(1, f"put {name}/large -", whole))
+
+
 @pytest.mark.parametrize("release", FROM_LEVEL_6, indirect=True)
 @pytest.mark.parametrize("chain", [pytest.param(["full.tar"], id="full"),
                                    pytest.param(["full.tar", "incremental.tar"], marks=pytest.mark.gate, id="incremental")])
-def test_the_whole_backup_restores(recorded, answers, clocks, node, chain):
+def test_the_whole_backup_restores(release, recorded, answers, clocks, node, chain):
     cluster = node(node_settings={"1": clocks["1"]}, cpu=answers["cpu"])
     wait_ready(cluster, (1,))
     ok(cluster.ssh(1, "restore -", b"".join((recorded / name).read_bytes() for name in chain)))
     wait_service(cluster, 1)
+    if release == "0.8":
+        complete_large_values(cluster, answers)
     check_answers(cluster, 1, answers["archives"][chain[-1]])
     check_quota(cluster, recorded, answers)
+    check_user_role(cluster, recorded, answers)
     if "incremental.tar" in chain:
         check_tasks_continue(cluster, answers, "early")
     check_level_7(cluster, recorded, answers)
@@ -529,7 +573,8 @@ def test_the_site_opens(release: str, recorded: pathlib.Path, answers: Any, cloc
         (tmp_path / "relay.sh").write_text(RELAY)
         cluster.copy_in(1, tmp_path / "relay.sh", "/tmp/relay.sh")
         cluster.type(1, "sh /tmp/relay.sh\n")
-        check_wider_share_of_the_tables(carol, dave)
+        if LEVELS[release] < 9:
+            check_wider_share_of_the_tables(carol, dave)
         shell(cluster, "del --prefix hoard/")
         check_partition_admits_its_group(carol, dave)
         check_writes_keep_their_order(cluster, site["numbers"])
@@ -554,6 +599,32 @@ def test_the_backup_of_the_site_restores(recorded: pathlib.Path, answers: Any, c
     check_answers(cluster, 1, printed | {"job show steps --json": json.dumps(job)})
     relay = json.loads(shell(cluster, "access mail status --json"))
     assert (relay["host"], relay["port"], relay["domain"]) == ("10.0.0.1", 2525, "site.test")
+
+
+@pytest.mark.gate
+@pytest.mark.parametrize("release", FROM_LEVEL_9, indirect=True)
+def test_the_encrypted_disks_open(recorded: pathlib.Path, answers: Any, clocks: Any, logs: pathlib.Path) -> None:
+    """Node 2 boots with the first key. Node 3 boots with the new one, which its disk lacks. No NFS server answers, so the
+    notes of the locks there must stay, while the cluster's own locks end with their holders."""
+    then = answers["encrypted"]
+    cluster = Cluster.up(folder=str(recorded / "encrypted"), attached=True, accel="tcg", logs=str(logs), cpu=then["cpu"],
+                         conf=[(0, "encrypt = on")], node_settings=clocks)
+    try:
+        wait_ready(cluster, (1, 2))
+        check_answers(cluster, 2, then["printed"])
+        cluster.wait_until(lambda: [store["state"] for store in wait_healthy(cluster)["stores"]] == ["up"] * 3,
+                           "node 3 has opened its disk", HANG_S)
+        wait_ready(cluster)
+        cluster.wait_until(lambda: cluster.exec(1, "upgrade finalize", limit=HANG_S).status == 0, "finalized", HANG_S)
+        check_answers(cluster, 3, then["printed"])
+        for node in NODES:
+            assert json.loads(shell(cluster, "disk list --json", node))[0]["encryption"] == "encrypted"
+        shell(cluster, "fs check && job resume reader")
+        cluster.wait_until(lambda: "/net/open, whose server does not answer" in shell(cluster, "job why reader"),
+                           "the saved task waits for its file", HANG_S)
+        assert "ranges/" not in shell(cluster, "keys .shoal/nfs/")
+    finally:
+        cluster.down()
 
 
 @pytest.mark.gate
