@@ -45,7 +45,7 @@ struct disk_encryption {
     uint32_t is_selected; /* by the `disk` setting */
     uint32_t is_wanted;   /* the node has `encrypt = on` */
     uint32_t faults;      /* enum disk_fault */
-    uint64_t fingerprint; /* changes with the keys of its open partitions */
+    uint64_t fingerprint; /* 32 bits for each role, the lowest first, which change with its key. 0: it is not open */
     char serial[48];      /* ends with 0 */
 };
 _Static_assert(sizeof(struct disk_encryption) == 80, "disk_encryption");

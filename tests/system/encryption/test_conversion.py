@@ -74,6 +74,8 @@ def test_a_conversion_waits_for_an_absent_voter_and_survives_a_power_cut(start):
     before = data_key()
     run(cluster, 1, "nodes encrypt --renew 2", limit=CONVERSION_S)
     assert data_key() not in (before, None)
+    own = cluster.exec(2, "nodes encrypt --renew 2", limit=HANG_S)
+    assert own.status == 1 and "on another node" in own.text, own
 
 
 def test_a_data_disk_rejoins_before_the_next_one_leaves(start, tmp_path):

@@ -184,7 +184,7 @@ static uint64_t fingerprint_of(const struct partition *p)
     static const char purpose[] = "shoal fingerprint";
     uint64_t hash[4];
     seal_sha256(purpose, sizeof purpose, p->key, sizeof p->key, (uint8_t *)hash);
-    return hash[0];
+    return (uint32_t)hash[0];
 }
 
 static struct disk_encryption row_of(const struct disk *disk)
@@ -204,7 +204,7 @@ static struct disk_encryption row_of(const struct disk *disk)
         if (p->state == PARTITION_WIPING)
             row.wiped_percent = (uint32_t)(p->wiped * 100 / disk->volume.gpt.partitions[role].bytes);
         if (p->state == PARTITION_ENCRYPTED)
-            row.fingerprint += fingerprint_of(p);
+            row.fingerprint |= fingerprint_of(p) << 32 * role;
         if (p->state == PARTITION_ENCRYPTED && !p->is_current)
             row.faults |= DISK_FAULT_HEADER;
     }

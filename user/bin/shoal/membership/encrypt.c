@@ -5,7 +5,8 @@
  * 2. The node is drained for the moment of the change, since its tasks may have scratch files on the disk.
  * 3. The disk with the log comes last on its node, and costs a reboot. The node returns with an empty log.
  * 4. The next disk waits until this one is encrypted and back in /data, /data is healthy and all voters are back.
- * 5. The node that runs the command comes last. The command keeps no state, and can be run again at any point. */
+ * 5. The node that runs the command comes last. The command keeps no state, and can be run again at any point.
+ * 6. A renewal succeeds only once the command has seen each partition's new key. It cannot see that for its own log. */
 #include "../shoal.h"
 #include "rollout.h"
 
@@ -33,7 +34,7 @@ struct conversion {
     bool renews; /* the keys of encrypted disks too */
     bool is_dry;
     uint32_t found; /* disks to convert */
-    uint32_t left;  /* disks that are or may be in the clear, and cannot be converted */
+    uint32_t left;  /* disks that need a conversion or may need one, and cannot get it */
 };
 
 struct disk {
@@ -191,6 +192,16 @@ static const struct disk_encryption *find_again(const struct control_encryption 
     return NULL;
 }
 
+/* The headers are destroyed one after the other, so a power cut can spare one. */
+static bool keeps_a_key(const struct disk_encryption *before, const struct disk_encryption *now)
+{
+    for (uint32_t role = 0; role < DISK_ROLES; role++)
+        if (before->states[role] == PARTITION_ENCRYPTED &&
+            (uint32_t)((before->fingerprint ^ now->fingerprint) >> 32 * role) == 0)
+            return true;
+    return false;
+}
+
 static int await_encryption(const struct conversion *c, const struct disk *d)
 {
     static struct control_encryption all;
@@ -199,7 +210,10 @@ static int await_encryption(const struct conversion *c, const struct disk *d)
             return 1;
         const struct disk_encryption *now = find_again(&all, d);
         const enum partition_state state = now ? control_encryption_state(now) : PARTITION_NONE;
-        if (state == PARTITION_ENCRYPTED && now->fingerprint != d->row.fingerprint)
+        if (state == PARTITION_ENCRYPTED && c->renews && keeps_a_key(&d->row, now))
+            return fail("node %u: a partition of disk%u has kept its key; run `nodes encrypt --renew %u` again",
+                        d->node, d->index, d->node);
+        if (state == PARTITION_ENCRYPTED)
             break;
         if (state != PARTITION_WIPING || now->faults & DISK_FAULT_WIPE)
             return fail("node %u: disk%u was not encrypted; see `status %u` and `log --node %u`", d->node, d->index,
@@ -241,6 +255,10 @@ static int convert_disk(struct conversion *c, struct disk *d)
     ASSERT(!c->is_dry && r->self != 0 && d->row.is_selected);
     if (d->node == r->self && getenv("SHOAL_JOB"))
         return fail("node %u runs this job, and would wait for it; run `nodes encrypt %u` elsewhere", d->node, d->node);
+    if (has_log && d->node == r->self && c->renews)
+        return fail(
+            "node %u runs this command, and must reboot for disk%u; run `nodes encrypt --renew %u` on another node",
+            d->node, d->index, d->node);
     if (!has_log && r->voters < VOTERS_MIN)
         return fail(
             "node %u cannot be drained with fewer than 3 voters; add nodes, or restore a backup into a new cluster",
@@ -286,6 +304,11 @@ static int handle_disk(struct conversion *c, uint32_t node, uint32_t index, cons
         fail("node %u: disk%u %s", node, index,
              is_unreadable ? "cannot be read, and may be in the clear"
                            : "is in the clear, but the node does not use it");
+        return 0;
+    }
+    if (c->renews && row->is_selected && (state == PARTITION_LOCKED || state == PARTITION_DAMAGED)) {
+        c->left++;
+        fail("node %u: disk%u is %s, and keeps its keys", node, index, control_encryption_text(state));
         return 0;
     }
     if (!row->is_selected || (!control_encryption_is_exposed(row) && !(c->renews && state == PARTITION_ENCRYPTED)))
