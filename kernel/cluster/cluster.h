@@ -189,7 +189,6 @@ extern struct cluster cluster;
 
 void cluster_wake(void); /* kernel lock held */
 void cluster_try_open(void);
-bool cluster_random(void *to, size_t bytes); /* as arch_random(), from the cluster thread */
 
 /* mount_config.c */
 void cluster_configure(void);

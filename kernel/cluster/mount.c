@@ -74,17 +74,12 @@ static void hook_calls_waiting(void *context, struct node_set *nodes)
 }
 
 /* The generator is the kernel's, and so is its lock. */
-bool cluster_random(void *to, size_t bytes)
-{
-    uint64_t flags = cluster_enter();
-    bool there = arch_random(to, bytes);
-    cluster_leave(flags);
-    return there;
-}
-
 static bool hook_entropy(void *context, uint8_t bytes[32])
 {
-    return cluster_random(bytes, 32);
+    uint64_t flags = cluster_enter();
+    bool there = arch_random(bytes, 32);
+    cluster_leave(flags);
+    return there;
 }
 
 static void hook_say(void *context, enum log_event event, enum log_severity severity, const char *line)

@@ -75,7 +75,7 @@ struct cluster_status {
 /* What an operator can ask of the cluster's key: op key. */
 enum cluster_key_act {
     CLUSTER_KEY_LOOK = 0,   /* how it stands, in words */
-    CLUSTER_KEY_ROTATE = 1, /* a new one is drawn and goes to all; then the old one is dropped */
+    CLUSTER_KEY_ROTATE = 1, /* the given one goes to all; then the old one is dropped */
     CLUSTER_KEY_LEAKED = 2, /* the given one takes its place; it has to be entered at each node */
     CLUSTER_KEY_ENTER = 3,  /* gives this node the given one */
     CLUSTER_KEY_DROP = 4,   /* the old one is dropped now, whoever lacks the new one */

@@ -35,30 +35,18 @@ static bool propose(struct request *r, uint64_t action, uint64_t id, uint64_t fr
     return service_propose(r, &op);
 }
 
-static void offer(struct request *r, const uint8_t key[NODE_KEY_BYTES], bool leaked)
+static void change(struct request *r, const uint8_t key[NODE_KEY_BYTES], bool leaked)
 {
+    const struct tables *t = node_tables(cluster.node);
     uint64_t id;
-    err_t err = node_keys_offer(cluster.node, key, &id);
+    err_t err = E_NOT_DELIVERED;
+    if (t) /* what was offered for a change in progress stays */
+        err = tables_cluster_key(t)->next_id ? E_BUSY : node_keys_offer(cluster.node, key, &id);
     r->offers = err == E_OK;
     if (err)
         cluster_answer(r, err, NULL);
     else if (!propose(r, TABLES_KEY_BEGIN, id, node_keys_now(cluster.node), leaked))
         node_keys_offer_decided(cluster.node);
-}
-
-static void change(struct request *r, const uint8_t secret[NODE_KEY_BYTES], bool leaked)
-{
-    uint8_t drawn[NODE_KEY_BYTES];
-    bool there = leaked || cluster_random(drawn, sizeof(drawn));
-    const struct tables *t = node_tables(cluster.node);
-    if (!there || !t) {
-        cluster_answer(r, E_NOT_DELIVERED, NULL);
-    } else if (tables_cluster_key(t)->next_id) { /* what was offered for that one stays */
-        cluster_answer(r, E_BUSY, NULL);
-    } else {
-        offer(r, leaked ? secret : drawn, leaked);
-    }
-    seal_wipe(drawn, sizeof(drawn));
 }
 
 static void end(struct request *r, uint64_t action)
@@ -142,7 +130,7 @@ static void begin_key(struct request *r)
 {
     uint8_t secret[NODE_KEY_BYTES] = {0};
     DECODE(key, r)
-    bool given = in.act == CLUSTER_KEY_LEAKED || in.act == CLUSTER_KEY_ENTER;
+    bool given = in.act == CLUSTER_KEY_ROTATE || in.act == CLUSTER_KEY_LEAKED || in.act == CLUSTER_KEY_ENTER;
     if (in.act > CLUSTER_KEY_CHANGE || in.secret_length != (given ? NODE_KEY_BYTES : 0)) {
         cluster_answer(r, E_INVALID, NULL);
         return;

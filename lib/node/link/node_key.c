@@ -3,7 +3,7 @@
  * The tables say by id which key is valid and which is to be; the keys themselves go from node to node over sealed
  * sessions, or by hand. A key that came in a change is kept on the log disk, sealed under the key that this machine
  * boots with, so that the log server learns nothing of it. A key that was entered by hand is kept in memory alone:
- * after a leak the key that the machine boots with may be known to others. */
+ * after a leak the key that the machine boots with may be known to others. So is each key that follows it. */
 #include "../node_state.h"
 
 #include <abi/encryption.h>
@@ -221,6 +221,13 @@ static void propose(struct node *n, uint32_t action)
     node_propose(n, 0, &op);
 }
 
+/* Whether the key that this machine boots with still leads to the valid one, and so may lead to the next. */
+static bool may_keep_next(struct node *n)
+{
+    const struct node_key *valid = find(n, decided(n)->id);
+    return !decided(n)->leaked && valid && (valid->kept || valid->id == n->keys.boot_id);
+}
+
 /* What this node drew or was given before all had agreed to it. */
 static void take_offered(struct node *n)
 {
@@ -229,7 +236,7 @@ static void take_offered(struct node *n)
     if (!offered->id || offered->id != k->next_id)
         return;
     if (!find(n, offered->id))
-        hold(n, offered->key, !k->leaked);
+        hold(n, offered->key, may_keep_next(n));
     seal_wipe(offered, sizeof(*offered));
     n->keys.offering = false;
 }
@@ -294,7 +301,7 @@ void node_take_key(struct node *n, struct wire_reader *r)
     if (!key || !wire_done(r) || k->leaked || !k->next_id || link_key_id(n->link, key) != k->next_id ||
         find(n, k->next_id))
         return;
-    hold(n, key, true);
+    hold(n, key, may_keep_next(n));
 }
 
 /* In the boot that got it. */
@@ -422,7 +429,7 @@ err_t node_keys_enter(struct node *n, const uint8_t key[NODE_KEY_BYTES])
     if (find(n, id))
         return E_EXISTS;
     if (node_state(n) == CLUSTER_MEMBER) {
-        if (id != k->next_id)
+        if (id != k->next_id && id != k->id)
             return E_CONFLICT;
         return hold(n, key, false) ? E_OK : E_FULL;
     }
@@ -517,7 +524,7 @@ static void put_source(const struct node *n, struct text *t, const struct node_k
     if (k->id == n->keys.boot_id)
         text_put(t, "  from the boot source\n");
     else if (!k->kept)
-        text_put(t, "  entered, in memory only: add it to the boot source\n");
+        text_put(t, "  in memory only: add it to the boot source\n");
     else if (n->durable)
         text_put(t, "  on the log disk, encrypted under the boot key\n");
     else

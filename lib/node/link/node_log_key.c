@@ -104,10 +104,17 @@ void node_log_key_load(struct node *n, const uint8_t record[NODE_LOG_KEY_BYTES])
 {
     memcpy(n->log_key.record, record, NODE_LOG_KEY_BYTES);
     n->log_key.closed = !open_record(n);
-    if (n->log_key.closed)
-        node_say_warning(
-            n, "cluster: the key of this node's log is encrypted under a cluster key that this machine lacks: ",
-            "other nodes may reject it");
+    if (!n->log_key.closed)
+        return;
+    /* The tables pin the replacement before the disk has it. So a boot after a power cut must arrive at the same one,
+     * and that takes both the record's salt and the cluster key. */
+    uint8_t secret[32];
+    seal_derive(record, n->keys.keeper, "shoal next log key", secret);
+    n->log_key.pair = noise_pair_of(secret);
+    seal_wipe(secret, sizeof(secret));
+    node_say_warning(n,
+                     "cluster: the key of this node's log is encrypted under a cluster key that this machine lacks: ",
+                     "other nodes may reject it");
 }
 
 void node_log_key_try(struct node *n)
@@ -122,7 +129,7 @@ void node_log_key_run(struct node *n)
 {
     if (!n->log_key.closed)
         return;
-    n->log_key.closed = false; /* a member with the key drawn in this boot: that is the log's now */
+    n->log_key.closed = false; /* a member with the replacement: that is the log's now */
     node_log_key_seal(n);
     n->keys.record_due = true;
 }

@@ -10,7 +10,7 @@ struct other;
 struct node_log_key {
     struct noise_pair pair;
     uint8_t record[NODE_LOG_KEY_BYTES]; /* as on the superblock */
-    bool closed; /* that cannot be opened with the cluster keys at hand: `pair` was drawn in this boot */
+    bool closed; /* that cannot be opened with the cluster keys at hand: `pair` is a replacement */
 };
 
 void node_log_key_draw(struct node *n); /* with a log id */

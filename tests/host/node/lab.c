@@ -220,7 +220,17 @@ void lab_power_on(uint32_t index, bool genesis)
     if (m->has_disk)
         disk_open(&m->disk);
     node_network(m->n, true, m->no_address ? 2 : 3, m->no_carrier, 1 + index);
-    attach_log(m);
+    if (!m->log_waits)
+        attach_log(m);
+}
+
+void lab_attach_log(uint32_t index, bool is_locked)
+{
+    struct machine *m = &lab.machines[index];
+    if (m->log_attached)
+        node_log_detach(m->n);
+    m->log_attached = true;
+    node_log_attach(m->n, is_locked ? LOG_ABSENT : m->disk.state);
 }
 
 void lab_power_cut(uint32_t index)

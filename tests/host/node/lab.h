@@ -43,7 +43,8 @@ struct machine {
     struct disk disk;
     uint8_t key_byte; /* the key that it boots with is all of it; 0: the lab's */
     bool has_disk, genesis, log_attached, log_stuck, no_memory;
-    bool log_away; /* a logstore that ended does not come back */
+    bool log_away;  /* a logstore that ended does not come back */
+    bool log_waits; /* logstore comes only with lab_attach_log */
     bool no_address, no_carrier;
     uint32_t distance_ms; /* every frame from or to it takes so much longer; of two ends, the greater counts */
     size_t memory;
@@ -108,6 +109,7 @@ err_t lab_recover(uint32_t machine, enum recover_act act); /* its words are in l
 err_t lab_wipe(uint32_t machine);
 void lab_power_on(uint32_t machine, bool genesis);
 void lab_power_cut(uint32_t machine);
+void lab_attach_log(uint32_t machine, bool is_locked);             /* logstore comes, or comes again */
 bool lab_memory_holds(uint32_t machine, const uint8_t secret[32]); /* anywhere in what it has taken */
 void lab_log_restart(uint32_t machine); /* logstore crashes, some work done but not answered, and comes back */
 /* logstore will crash before it works the n-th request from now on, or before it gives the n-th answer, and come back.

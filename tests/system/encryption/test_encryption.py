@@ -46,7 +46,8 @@ def test_only_the_key_shows_what_a_disk_holds(start):
     run(cluster, 1, f"echo {os.urandom(32).hex()} | key enter; echo {key.hex()} | key enter")
     cluster.wait_quorum([1], HANG_S)
     check_markers(cluster, 1)
-    assert "reboots" not in run(cluster, 1, "key rotate && log")
+    said = run(cluster, 1, "key rotate && log")
+    assert "reboots" not in said and run(cluster, 1, "key show") in said
 
 
 @pytest.mark.parametrize("model, size", [("nvme-4k", 300 << 20), ("ahci", 4 << 40)])
@@ -147,6 +148,13 @@ def test_a_power_cut_right_after_a_rotation_leaves_both_keys_valid(start):
     wait_whole(cluster)
     check_markers(cluster, 3)
     cluster.wait_until(lambda: opens(cluster, 1, first_key(cluster)) == [], "node 1 gives up the old key", HANG_S)
+
+
+def test_no_rotation_begins_unless_the_admin_gets_its_key(start):
+    cluster = marked_cluster(start, nodes=1)
+    assert "cannot print" in run(cluster, 1, "! key rotate >/dev/full")
+    assert "at a console" in run(cluster, 1, "run --job --wait --name rotates key rotate; job logs --stderr rotates")
+    assert run(cluster, 1, "key").startswith("generation 1, no change")
 
 
 @pytest.mark.parametrize("boot_source", ["old", "new"])

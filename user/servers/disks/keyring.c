@@ -125,7 +125,9 @@ static err_t update_disk(struct disk *disk, bool is_all_due)
     struct volume *v = &disk->volume;
     const bool is_rested = os_deadline_ms(0) >= disk->retry_keys_at;
     err_t err = E_OK;
-    for (uint32_t role = 0; role < DISK_ROLES; role++) {
+    static const enum disk_role log_last[] = {DISK_ROLE_DATA, DISK_ROLE_LOG};
+    for (uint32_t i = 0; i < DISK_ROLES; i++) {
+        const enum disk_role role = log_last[i];
         struct partition *p = &v->partitions[role];
         const bool is_stuck = p->state == PARTITION_LOCKED || p->state == PARTITION_DAMAGED;
         const bool is_due = is_all_due || (is_rested && (!p->is_current || is_stuck));
@@ -149,9 +151,13 @@ const struct disk *keyring_update(void)
     const struct disk *failed = NULL;
     if (!keyring_has_keys() || !xts_is_supported())
         return NULL;
-    EACH_DISK (d)
-        if (disk_is_selected(d) && update_disk(d, have_changed) != E_OK)
-            failed = d;
+    for (uint32_t with_log = 0; with_log <= 1; with_log++) { /* rule 3 */
+        EACH_DISK (d) {
+            const bool has_log = d->volume.partitions[DISK_ROLE_LOG].state != PARTITION_NONE;
+            if (has_log == with_log && disk_is_selected(d) && update_disk(d, have_changed) != E_OK)
+                failed = d;
+        }
+    }
     return failed;
 }
 

@@ -4,7 +4,9 @@
  *    slots for it, so no rotation ends while a disk could still be locked by it. A data partition that fails is not
  * waited for, since rule 2 lets it return.
  * 2. Before that, the tables get the old disk key, sealed under the new one. A disk that was away opens through that
- *    chain, once its node is a member. */
+ *    chain, once its node is a member.
+ * 3. The log's header changes last. A node that opens its log with the new key alone then opens its data too, although
+ *    a power cut has come before rule 2. */
 #pragma once
 
 #include "inventory.h"

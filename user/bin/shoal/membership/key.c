@@ -2,6 +2,7 @@
 #include "../shoal.h"
 
 #include <abi/file.h>
+#include <errno.h>
 #include <idl/cluster.h>
 #include <idl/file.h>
 #include <os/service.h>
@@ -9,11 +10,13 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/random.h>
 #include <unistd.h>
 
 #define KEY_BYTES 32u
 
 static char text[CLUSTER_KEY_TEXT_MAX + 1];
+static const char in_progress[] = "a change is in progress: `key` shows it, `key drop` or `key cancel` ends it";
 
 /* The answer is in `text`. */
 static int ask(uint32_t act, const uint8_t *secret)
@@ -23,7 +26,7 @@ static int ask(uint32_t act, const uint8_t *secret)
                             text, sizeof text - 1, &length);
     text[length] = 0;
     if (err == E_BUSY)
-        return fail("a change is in progress: `key` shows it, `key drop` or `key cancel` ends it");
+        return fail("%s", in_progress);
     if (err)
         return fail("%s", words_for(err));
     if (refused)
@@ -118,12 +121,38 @@ static int look(struct cluster_key_change *change_out)
     return status;
 }
 
+/* The admin has the key before any node does. A node cannot know which key its boot source has by now, so after a power
+ * cut the new one may be the only way to its disks and to the cluster. */
+static int print_key_and_begin(const uint8_t key[KEY_BYTES])
+{
+    printf("Save the new cluster key outside the cluster, and keep the previous one until the change has ended:\n");
+    for (uint32_t i = 0; i < KEY_BYTES; i++)
+        printf("%02x", key[i]);
+    if (putchar('\n') == EOF || fflush(stdout) != 0)
+        return fail("cannot print the new key, so the key stays as it is: %s", strerror(errno));
+    return ask(CLUSTER_KEY_ROTATE, key);
+}
+
+static int begin_rotation(const struct cluster_key_change *before)
+{
+    uint8_t key[KEY_BYTES];
+    if (before->next_id)
+        return fail("%s", in_progress);
+    if (getenv("SHOAL_JOB"))
+        return fail("a job's log is no place for the new key; run `key rotate` at a console or over SSH");
+    if (getrandom(key, sizeof key, GRND_NONBLOCK) != sizeof key)
+        return fail("cannot make a key: %s", strerror(errno));
+    const int status = print_key_and_begin(key);
+    explicit_bzero(key, sizeof key);
+    return status;
+}
+
 /* Until it is done: it also goes on without who looks. */
 static int rotate(void)
 {
     static char shown[sizeof text];
     struct cluster_key_change before, now;
-    if (look(&before) || ask(CLUSTER_KEY_ROTATE, NULL))
+    if (look(&before) || begin_rotation(&before))
         return 1;
     admin_action_record();
     for (;;) {
