@@ -7,6 +7,8 @@
 #include <os/watch.h>
 #include <port/lwip.h>
 
+enum { CONNECT_MS = 127000 }; /* as long as Linux repeats a SYN */
+
 /* Bits of the server's Notification. Cards and the kernel both say "look at your rings". */
 #define BIT_RINGS 1ull /* NETDEV_BIT_DATA, PEER_BIT_DATA */
 #define BIT_LINK  2ull /* NETDEV_BIT_LINK */
@@ -75,6 +77,7 @@ void options_dhcp_bind(struct netif *netif, const ip4_addr_t *address, const ip4
 void routes_from_dhcp(const uint8_t *data, size_t bytes);      /* replaces all routes */
 const ip4_addr_t *routes_default(const ip4_addr_t *otherwise); /* the router of the route to 0.0.0.0/0 */
 lwip_err_t routes_output(struct netif *netif, struct pbuf *packet, const ip4_addr_t *to);
+bool routes_lack_neighbour(const ip4_addr_t *to); /* the first hop has not answered ARP */
 
 /* ---- conflict.c ---- */
 void conflict_watch(void);                                      /* the address or the carrier changed */

@@ -74,10 +74,9 @@ static int bits_on_link(const struct netif *netif, const ip4_addr_t *to)
     return ip4_addr_islinklocal(to) ? LINK_LOCAL_BITS : NO_MATCH;
 }
 
-lwip_err_t routes_output(struct netif *netif, struct pbuf *packet, const ip4_addr_t *to)
+/* NULL: there is no route. */
+static const ip4_addr_t *next_hop(struct netif *netif, const ip4_addr_t *to)
 {
-    if (floating_is_held(&(ip_addr_t)IPADDR4_INIT(to->addr)))
-        return netif_loop_output(netif, packet);
     int best = bits_on_link(netif, to);
     const ip4_addr_t *hop = best == NO_MATCH ? netif_ip4_gw(netif) : to;
     for (const struct route *r = routes; r < routes + route_count; r++) {
@@ -86,7 +85,22 @@ lwip_err_t routes_output(struct netif *netif, struct pbuf *packet, const ip4_add
         best = r->bits;
         hop = r->router.addr ? &r->router : to;
     }
-    if (best == NO_MATCH && !hop->addr)
+    return best == NO_MATCH && !hop->addr ? NULL : hop;
+}
+
+lwip_err_t routes_output(struct netif *netif, struct pbuf *packet, const ip4_addr_t *to)
+{
+    if (floating_is_held(&(ip_addr_t)IPADDR4_INIT(to->addr)))
+        return netif_loop_output(netif, packet);
+    const ip4_addr_t *hop = next_hop(netif, to);
+    if (!hop)
         return ERR_RTE;
     return etharp_output(netif, packet, hop);
+}
+
+bool routes_lack_neighbour(const ip4_addr_t *to)
+{
+    const ip4_addr_t *hop = next_hop(&net.netif, to), *found;
+    struct eth_addr *mac;
+    return !hop || etharp_find_addr(&net.netif, hop, &mac, &found) < 0;
 }

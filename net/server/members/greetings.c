@@ -13,9 +13,9 @@
 
 enum {
     HALF_OPEN_MAX = 255,
-    ARRIVALS_MAX = 1024,    /* that have not greeted yet; the oldest gives way */
-    ARRIVAL_US = 127000000, /* as long as a SYN is repeated */
-    CALLS_MAX = 64,         /* of one member's restored streams, at a time */
+    ARRIVALS_MAX = 1024, /* that have not greeted yet; the oldest gives way */
+    ARRIVAL_US = CONNECT_MS * 1000,
+    CALLS_MAX = 64, /* of one member's restored streams, at a time */
     RETRY_US = 200000
 };
 

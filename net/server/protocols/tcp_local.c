@@ -5,8 +5,6 @@
 #include "../members/members.h"
 #include "../tcp/bindings.h"
 
-enum { CONNECT_MS = 127000 }; /* as long as Linux repeats a SYN */
-
 static void fail(struct sock *s, err_t err)
 {
     s->protocol->close(s);

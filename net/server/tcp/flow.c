@@ -183,13 +183,27 @@ static void destroy(u8_t argument, void *flow)
     heap_free(f);
 }
 
+/* lwIP would give up after six repeats, which take 20 to 30 s. That stays the limit for an absent neighbour, which
+ * Linux gives up early too. */
+static void limit_syn_repeats(struct tcp_pcb *pcb, const struct flow *f)
+{
+    if (pcb->state != SYN_SENT || pcb->nrtx <= SYN_DOUBLINGS)
+        return;
+    if (timer_now_us() - f->sent_us >= CONNECT_MS * 1000ull)
+        pcb->nrtx = TCP_SYNMAXRTX;
+    else if (!IP_IS_V4(&pcb->remote_ip) || !routes_lack_neighbour(ip_2_ip4(&pcb->remote_ip)))
+        pcb->nrtx = SYN_DOUBLINGS;
+}
+
 /* False: without memory, the SYN waits for lwIP's next timer. */
 static bool prepare_handshake(struct tcp_pcb *pcb)
 {
     static const struct tcp_ext_arg_callbacks callbacks = {.destroy = destroy};
     pcb->rto = (s16_t)(SYN_FIRST_TICKS << LWIP_MIN(pcb->nrtx, SYN_DOUBLINGS));
-    if (flow_of(pcb))
+    if (flow_of(pcb)) {
+        limit_syn_repeats(pcb, flow_of(pcb));
         return true;
+    }
     struct flow *f = heap_allocate(sizeof *f);
     if (!f)
         return false;

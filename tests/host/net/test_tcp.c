@@ -250,6 +250,32 @@ static void test_a_silent_peer_is_given_up(void)
     CHECK_EQUAL(file_read(client, WAIT, 0, 1, NULL, 0, NULL), E_TIMED_OUT);
 }
 
+/* Returns the seconds until the error. */
+static uint64_t fail_to_connect(uint32_t ipv4)
+{
+    const uint64_t began_ns = os_deadline_ms(0);
+    CHECK_EQUAL(socket_connect(new_socket(SOCKET_IPV4, SOCKET_STREAM), WAIT, ipv4, PORT), E_TIMED_OUT);
+    return (os_deadline_ms(0) - began_ns) / 1000000000;
+}
+
+static void test_connect_waits_as_long_as_on_linux(void)
+{
+    start(64);
+    path.lost = 1000;
+    const uint64_t for_silent_host = fail_to_connect(OTHER_IPV4);
+    CHECK(for_silent_host >= 127 && for_silent_host <= 132);
+    nic.cards[0].is_cut = true;
+    CHECK(fail_to_connect(OTHER_IPV4 + 1) <= 35);
+    nic.cards[0].is_cut = false;
+
+    const handle_t patient = new_socket(SOCKET_IPV4, SOCKET_STREAM);
+    CHECK_EQUAL(socket_connect(patient, IN_BACKGROUND, OTHER_IPV4, PORT), E_TIMED_OUT);
+    machine_run(120000);
+    path.lost = 0;
+    machine_run(5000);
+    OK(machine_background_result());
+}
+
 static void connect_twice_from_one_port(uint32_t uploaded_bytes, uint64_t round_trips)
 {
     start(8);
@@ -369,6 +395,7 @@ int main(void)
     RUN_APART(test_the_end_of_a_stream_waits_for_memory);
     RUN_APART(test_a_peer_may_take_its_window_back);
     RUN_APART(test_a_silent_peer_is_given_up);
+    RUN_APART(test_connect_waits_as_long_as_on_linux);
     RUN_APART(test_a_client_can_use_its_port_again);
     RUN_APART(test_a_port_can_be_used_again_with_a_lower_sequence_number);
     RUN_APART(test_readers_that_stop_do_not_fill_the_heap);
