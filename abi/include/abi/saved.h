@@ -53,7 +53,15 @@ enum saved_kind {
 
     /* load, on the control handle of a frozen task's first process: until it is thawed, signals to the task fail with
      * E_AGAIN. They would not reach the copy that continues. */
-    SAVED_DEPARTURE
+    SAVED_DEPARTURE,
+
+    /* load, on a socket or an open file of the name space: the record is a struct saved_status. `related` is the task's
+     * scratch directory. For a socket, an unnamed pipe and a counter, the save of SAVED_SOCKET or SAVED_FILE gives the
+     * inode number as `next`. */
+    SAVED_STATUS,
+
+    /* load, on the name space: the task's files are restored, so copies from its earlier stay get new inode numbers. */
+    SAVED_ARRIVAL
 };
 
 /* An entry of the process table. */
@@ -147,6 +155,12 @@ struct saved_entry {
     uint32_t depth; /* 0: the root */
     uint8_t changed, shadows, removed, mount_point;
     char name[256];
+};
+
+/* It is not stored. What only the server can set. */
+struct saved_status {
+    struct file_attributes attributes; /* the inode number and, of a file in memory, the times */
+    uint64_t sequence;                 /* as in struct saved_node; 0: the name stays where it is */
 };
 
 /* It is not stored. With neither a task nor a share, it says that all tasks of the node were killed. */

@@ -59,6 +59,7 @@ static err_t save_socket(const struct sock *s, struct capture_save_out *out)
         return CAPTURE_REFUSE(out, "has a Unix connection that is not accepted yet, or unread ICMP errors");
     saved_describe(s, &saved);
     CAPTURE_RECORD(out, &saved);
+    out->next = s->inode;
     return E_OK;
 }
 
@@ -203,6 +204,10 @@ static err_t serve_load(struct request *r, const struct capture_load_in *in, str
         return load_message(s, in->record, in->record_length - head);
     if (in->what == SAVED_SENDER)
         return load_sender(s, in->record, in->record_length);
+    if (in->what == SAVED_STATUS && in->record_length == sizeof(struct saved_status)) {
+        s->inode = ((const struct saved_status *)in->record)->attributes.inode;
+        return E_OK;
+    }
     if (in->what != SAVED_SOCKET)
         return saved_tcp_load(s, in);
     if (in->record_length != sizeof(struct saved_socket))

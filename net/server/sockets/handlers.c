@@ -60,7 +60,7 @@ static err_t handle_stat(struct request *r, const struct file_stat_in *in, struc
     const struct sock *s = sock_called(r);
     if (!s)
         return E_INVALID;
-    *out = (struct file_stat_out){.kind = FILE_SOCKET, .mode = 0600, .bytes = s->input_bytes, .inode = r->badge};
+    *out = (struct file_stat_out){.kind = FILE_SOCKET, .mode = 0600, .bytes = s->input_bytes, .inode = s->inode};
     return E_OK;
 }
 

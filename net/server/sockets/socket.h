@@ -74,6 +74,7 @@ extern const struct protocol tcp_protocol, tcp_pair_protocol, tcp_detached_proto
 struct sock {
     const struct protocol *protocol;
     uint64_t badge;
+    uint64_t inode;      /* the badge that it had on its first node */
     uint32_t user;       /* who created it, or its listener */
     struct share *payer; /* that user's; it pays for the socket and its queues */
     struct hash_link by_badge, by_name;

@@ -4,10 +4,13 @@
 #include "socket.h"
 
 #include <abi/roles.h>
+#include <os/inodes.h>
 #include <os/shares.h>
 #include <os/syscall.h>
 
 #include <string.h>
+
+#define FIRST_BADGES (1ull << 52) /* the highest bits of a badge tell other kinds of objects */
 
 static struct index all, named;
 static struct chain touched;
@@ -71,8 +74,11 @@ static bool may_add(uint32_t user, const struct sock *listener)
     return false;
 }
 
+/* A badge is also an inode number, which a socket keeps in a move. So each node counts from a start of its own. */
 uint64_t sock_new_badge(void)
 {
+    if (!last_badge)
+        last_badge = os_inode_random_start() % FIRST_BADGES;
     return ++last_badge;
 }
 
@@ -91,7 +97,7 @@ struct sock *sock_new(uint32_t user, enum socket_family family, enum socket_type
     s->family = family;
     s->local.family = family;
     s->type = type;
-    s->badge = sock_new_badge();
+    s->inode = s->badge = sock_new_badge();
     index_insert(&all, &s->by_badge, s->badge);
     settings_init(s);
     return s;

@@ -239,6 +239,58 @@ static void test_random_changes(void)
     }
 }
 
+static struct file_attributes attributes_at(const char *path)
+{
+    struct names_attributes_out out;
+    struct file_attributes a;
+    CHECK_EQUAL(CALL(path_handlers, names, attributes, root, &out, .path = path), E_OK);
+    memcpy(&a, out.attributes, sizeof a);
+    return a;
+}
+
+/* Release 0.8 gave an image's files other numbers on each node. */
+static void test_a_move_keeps_numbers_and_times(void)
+{
+    static const char *const paths[] = {"/", "/tmp", "/w", "/w/b", "/w/a/a/a", "/w/new", "/w/a/new", "/w/moved"};
+    struct file_attributes before[sizeof paths / sizeof *paths];
+    CHECK_EQUAL(world_mount(&root), E_OK);
+    layer_of(request_on(root))->root->attributes.inode = 3ull << 32 | (uint32_t)attributes_at("/").inode;
+    move_to_new_layer();
+    CHECK_EQUAL(attributes_at("/w/b").inode >> 32, 3);
+    CHECK_EQUAL(PATH_CALL(mkdir, root, .mode = 0755, .path = "/w/new"), E_OK);
+    CHECK_EQUAL(PATH_CALL(mkdir, root, .mode = 0755, .path = "/w/a/new"), E_OK);
+    CHECK_EQUAL(PATH_CALL(rename, root, .from = "/w/a/b", .to = "/w/moved"), E_OK);
+    for (size_t i = 0; i < sizeof paths / sizeof *paths; i++)
+        before[i] = attributes_at(paths[i]);
+    move_to_new_layer();
+    CHECK_EQUAL(PATH_CALL(mkdir, root, .mode = 0755, .path = "/etc/later"), E_OK);
+    for (size_t i = 0; i < sizeof paths / sizeof *paths; i++) {
+        const struct file_attributes after = attributes_at(paths[i]);
+        CHECK(memcmp(&after, &before[i], sizeof after) == 0);
+        CHECK(attributes_at("/etc/later").inode != after.inode);
+    }
+    os_handle_close(root);
+}
+
+/* Each answer continues where the last one has ended, or else a large layer would take quadratic time. */
+static void test_a_save_continues_unless_the_tree_has_changed(void)
+{
+    struct capture_save_out first = {0}, second = {0}, again = {0};
+    struct saved_entry expected;
+    CHECK_EQUAL(world_mount(&root), E_OK);
+    const struct layer_cursor *cursor = &layer_of(request_on(root))->saving;
+    CHECK_EQUAL(CALL(capture_handlers, capture, save, root, &first, SAVED_ENTRY, 0, 0, AUTHORITY), E_OK);
+    CHECK(cursor->entry && cursor->index == first.next);
+    CHECK_EQUAL(CALL(capture_handlers, capture, save, root, &second, SAVED_ENTRY, 0, first.next, AUTHORITY), E_OK);
+    memcpy(&expected, second.record, sizeof expected);
+    CHECK_EQUAL(CALL(capture_handlers, capture, save, root, &first, SAVED_ENTRY, 0, 0, AUTHORITY), E_OK);
+    (void)attributes_at("/w");
+    CHECK(!cursor->entry);
+    CHECK_EQUAL(CALL(capture_handlers, capture, save, root, &again, SAVED_ENTRY, 0, first.next, AUTHORITY), E_OK);
+    CHECK(again.next == second.next && strcmp(((const struct saved_entry *)again.record)->name, expected.name) == 0);
+    os_handle_close(root);
+}
+
 /* The change fails at each step in turn, until it succeeds. */
 static void change_at_last(enum change kind, const char *path, const char *other)
 {
@@ -394,6 +446,8 @@ int main(void)
     RUN(test_a_mount_is_whole_or_leaves_nothing);
     RUN(test_a_full_layer_refuses_names_and_lists_all);
     RUN(test_random_changes);
+    RUN(test_a_move_keeps_numbers_and_times);
+    RUN(test_a_save_continues_unless_the_tree_has_changed);
     RUN(test_an_uploaded_folder_is_copied_whole_despite_a_failure);
     RUN(test_files_follow_to_another_image_despite_a_failure);
     RUN(test_a_login_renews_the_resolver_unless_it_was_edited);

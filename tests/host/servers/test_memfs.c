@@ -107,6 +107,37 @@ static void test_readdir_survives_changes(void)
     CHECK_EQUAL(fs.nodes[MEMFS_ROOT].first_child, MEMFS_NONE);
 }
 
+static void test_placed_names_are_listed_by_their_sequences(void)
+{
+    enum { COUNT = 40, CROWDED = 1000 };
+    char path[16];
+    uint32_t made[COUNT], count = 0, twins = 0;
+    set_up();
+    const uint32_t dirs[] = {make("/a", FILE_DIRECTORY), make("/b", FILE_DIRECTORY)};
+    for (uint32_t i = 0; i < COUNT; i++) {
+        snprintf(path, sizeof path, "/%c/%u", "aab"[i % 3], i);
+        made[i] = make(path, FILE_REGULAR);
+        memfs_place(&fs, made[i], 1 + i * 17 % COUNT * 3);
+        CHECK_EQUAL(fs.nodes[made[i]].sequence, 1 + i * 17 % COUNT * 3);
+    }
+    for (uint32_t i = 0; i < COUNT; i += 3)
+        memfs_place(&fs, made[i], CROWDED);
+    CHECK_EQUAL(memfs_entry(&fs, dirs[0], CROWDED + 1), MEMFS_NONE);
+    const uint32_t later = make("/a/later", FILE_REGULAR);
+    CHECK_EQUAL(memfs_entry(&fs, dirs[0], CROWDED + 1), later);
+    for (size_t d = 0; d < 2; d++) {
+        uint32_t previous = MEMFS_NONE;
+        for (uint32_t n = fs.nodes[dirs[d]].first_child; n != MEMFS_NONE; previous = n, n = fs.nodes[n].next, count++) {
+            CHECK_EQUAL(fs.nodes[n].previous, previous);
+            CHECK(previous == MEMFS_NONE || fs.nodes[previous].sequence <= fs.nodes[n].sequence);
+            twins += fs.nodes[n].sequence == CROWDED;
+        }
+        CHECK_EQUAL(fs.nodes[dirs[d]].last_child, previous);
+    }
+    CHECK_EQUAL(count, COUNT + 1);
+    CHECK_EQUAL(twins, MEMFS_TWINS_MAX);
+}
+
 static void test_holes_and_the_bound(void)
 {
     set_up();
@@ -358,6 +389,7 @@ int main(void)
     RUN(test_removed_directory_takes_no_files);
     RUN(test_contents_last_as_long_as_any_hard_link);
     RUN(test_readdir_survives_changes);
+    RUN(test_placed_names_are_listed_by_their_sequences);
     RUN(test_holes_and_the_bound);
     RUN(test_a_sparse_file_of_terabytes);
     RUN(test_files_leave_a_reserve);

@@ -1,6 +1,7 @@
 /* The records of one image, in memory, in its file and in the stream of a direct move. */
 #include <base/crc32c.h>
 #include <base/try.h>
+#include <base/vector.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
@@ -94,8 +95,7 @@ static int read_body(uint64_t number)
 static int sort_records(void)
 {
     for (size_t at = 0; at < used; count++) {
-        if (count % 1024 == 0)
-            sorted = resize(sorted, (count + 1024) * sizeof(struct record *));
+        must(GROW_ARRAY(&sorted, count, 1, resize) ? E_OK : E_NO_MEMORY, "read the checkpoint");
         sorted[count] = image_record_at(body, used, &at);
         if (!sorted[count])
             return EBADMSG;

@@ -122,4 +122,5 @@ enum server_kind {
 struct endpoint_record {
     uint32_t server, is_service; /* `is_service`: the server itself, with the rights of the badge's user */
     uint64_t badge;
+    uint64_t inode; /* of a socket, an unnamed pipe or a counter, or else 0; absent up to release 0.8 */
 };

@@ -153,6 +153,16 @@ static handle_t restore_service(const struct endpoint_record *e)
     return service;
 }
 
+static void restore_inode(const struct endpoint_record *e)
+{
+    if (record_of(e)->bytes < sizeof *e || !e->inode)
+        return;
+    const struct saved_status status = {.attributes.inode = e->inode};
+    must(server_load(restored(record_of(e)->owner), SAVED_STATUS, mover.task, &status, sizeof status, HANDLE_NONE, NULL,
+                     NULL),
+         "restore the inode number of a pipe or a socket");
+}
+
 void endpoints_restore(const struct map *members)
 {
     IMAGE_EACH (const struct saved_socket, s, RECORD_SOCKET, ANY_OWNER)
@@ -168,6 +178,7 @@ void endpoints_restore(const struct map *members)
             note(e, terminal_restore(terminal));
         else if (file || process)
             note(e, file ? file_restore(e, file) : restore_process_handle(*process, members));
+        restore_inode(e);
     }
     IMAGE_EACH (const struct saved_set, set, RECORD_SET, ANY_OWNER)
         restore_set(set);

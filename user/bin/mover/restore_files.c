@@ -1,13 +1,16 @@
 /* Restores a task's layers, its files in /tmp and /dev/shm, and its open files. Every file is created and opened with
- * the owner's rights. Modes and owners are set last, so that a file can be opened as it was before its mode changed. */
+ * the owner's rights. Modes and owners are set last, so that a file can be opened as it was before its mode changed.
+ * Times follow every other change of a file or its directory. */
 #include <abi/directory.h>
 #include <abi/file_seals.h>
 #include <abi/mounts.h>
 #include <abi/pipe_packets.h>
 #include <abi/roles.h>
 #include <abi/xattr.h>
+#include <base/vector.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <idl/directory.h>
 #include <idl/file.h>
 #include <idl/images.h>
 #include <idl/names.h>
@@ -224,19 +227,23 @@ static void restore_node(size_t index)
     must_for(err || !is_owners(node) ? err : mark_node(node, false), path);
 }
 
-static int depth_of(const char *path)
+static size_t directory_bytes(const char *path)
 {
-    int depth = path[0] ? 0 : SAVED_PATH_BYTES;
-    for (path = strchr(path, '/'); path; path = strchr(path, '/'))
-        path++, depth++;
-    return depth;
+    const char *slash = strrchr(path, '/');
+    return slash ? (size_t)(slash - path) : 0;
 }
 
+/* Parents come first, and the names of a directory follow each other in the order of its listing. */
 static int compare(const void *left, const void *right)
 {
     const struct saved_node *a = *(const struct saved_node *const *)left, *b = *(const struct saved_node *const *)right;
-    const int depths = depth_of(a->path) - depth_of(b->path);
-    return depths ? depths : (a->sequence > b->sequence) - (a->sequence < b->sequence);
+    const size_t of_a = directory_bytes(a->path), of_b = directory_bytes(b->path);
+    if (!a->path[0] != !b->path[0])
+        return a->path[0] ? -1 : 1;
+    if (of_a != of_b)
+        return of_a < of_b ? -1 : 1;
+    const int directories = memcmp(a->path, b->path, of_a);
+    return directories ? directories : (a->sequence > b->sequence) - (a->sequence < b->sequence);
 }
 
 /* The job server has put the inputs into the scratch directory. They share their memory with other tasks and do not
@@ -266,8 +273,7 @@ static int sort_out_input(const char *path, void *context)
 void nodes_restore(void)
 {
     IMAGE_EACH (const struct saved_node, node, RECORD_NODE, ANY_OWNER) {
-        if (node_count % 256 == 0)
-            nodes = resize(nodes, (node_count + 256) * sizeof(struct saved_node *));
+        must(GROW_ARRAY(&nodes, node_count, 1, resize) ? E_OK : E_NO_MEMORY, "restore the task's files");
         nodes[node_count++] = node;
     }
     if (node_count)
@@ -317,25 +323,62 @@ static void restore_xattrs(uint64_t id, const char *path)
     }
 }
 
+static void restore_mode(const struct saved_node *node, const char *path)
+{
+    restore_xattrs(node->id, path);
+    must_for(names_change(names(), DEADLINE_NEVER, CHANGE_MODE | CHANGE_LINK, node->attributes.mode, 0, 0, 0, 0, path),
+             path);
+}
+
+static handle_t open_name(const char *path)
+{
+    handle_t file;
+    must_for(directory_open_at(names(), DEADLINE_NEVER, OPEN_NAME_ONLY, 0, false, path, names(), &file, NULL, NULL),
+             path);
+    return file;
+}
+
+static err_t load_status(handle_t file, const struct saved_node *node, uint64_t sequence, handle_t scratch)
+{
+    const struct saved_status status = {node->attributes, sequence};
+    return server_load(file, SAVED_STATUS, mover.task, &status, sizeof status, scratch, NULL, NULL);
+}
+
+/* For what mark_node cannot finish: an input of another owner, and a file whose times change as it loses its name. */
+static void finish_in_scratch(const struct saved_node *node, const char *path, handle_t scratch)
+{
+    const handle_t file = open_name(path);
+    if (is_temporary(path))
+        (void)names_unlink(names(), DEADLINE_NEVER, node->attributes.kind == FILE_DIRECTORY, path);
+    const err_t err = load_status(file, node, node->sequence, scratch);
+    must_for(err == E_ACCESS ? E_OK : err, path); /* it is another link to a file that was made elsewhere */
+    os_handle_close(file);
+}
+
 void nodes_finish(void)
 {
-    const uint32_t which = CHANGE_MODE | CHANGE_ACCESSED | CHANGE_MODIFIED | CHANGE_LINK;
+    const handle_t scratch = open_name(mover.scratch);
+    const struct saved_node *saved_scratch = NULL;
     char path[SAVED_PATH_BYTES];
     for (size_t i = node_count; i-- > 0;) {
-        const struct file_attributes *a = &nodes[i]->attributes;
-        path_of(nodes[i], path);
+        if (strcmp(path_of(nodes[i], path), mover.scratch) == 0)
+            saved_scratch = nodes[i];
+        if (!is_owners(nodes[i]) && !is_temporary(path))
+            finish_in_scratch(nodes[i], path, scratch);
         if (map_get(&kept_directories, nodes[i]->id, 0) || map_get(&first_names, nodes[i]->id, 0) != i + 1 ||
             !is_owners(nodes[i]))
             continue;
-        restore_xattrs(nodes[i]->id, path);
-        must_for(names_change(names(), DEADLINE_NEVER, which, a->mode, 0, 0, a->accessed_ns, a->modified_ns, path),
-                 path);
+        restore_mode(nodes[i], path);
         must_for(mark_node(nodes[i], true), path);
     }
-    for (size_t i = node_count; i-- > 0;) {
+    for (size_t i = node_count; i-- > 0;)
         if (is_temporary(path_of(nodes[i], path)))
-            (void)names_unlink(names(), DEADLINE_NEVER, nodes[i]->attributes.kind == FILE_DIRECTORY, path);
+            finish_in_scratch(nodes[i], path, scratch);
+    if (saved_scratch) {
+        restore_mode(saved_scratch, mover.scratch);
+        must_for(load_status(scratch, saved_scratch, 0, scratch), mover.scratch);
     }
+    must(server_load(names(), SAVED_ARRIVAL, mover.task, NULL, 0, HANDLE_NONE, NULL, NULL), "restore the task's files");
 }
 
 /* ---- open files ---- */

@@ -103,18 +103,20 @@ static void save_file_of_names(const struct object *o, struct saved_file *file)
         pages_save_file(o->copy, file->count, o->id);
 }
 
-static void save_file(const struct object *o, enum server_kind server)
+/* Returns endpoint_record.inode. */
+static uint64_t save_file(const struct object *o, enum server_kind server)
 {
     struct answer a;
     struct saved_file *file = (void *)a.record;
     if (!server_save(o->copy, SAVED_FILE, mover.task, 0, &a))
-        return; /* the root of an image */
+        return 0; /* the root of an image */
     require_own(o, "shares an open file with a process outside the task");
     if (server == TO_NAMES)
         save_file_of_names(o, file);
     if (server == TO_IMAGES && !map_get(&layers, file->node, 0))
         refuse("has a file open in an image that it has left");
     IMAGE_ADD(RECORD_FILE, o->id, file);
+    return a.next;
 }
 
 static void save_file_of_data(const struct object *o)
@@ -227,7 +229,8 @@ static bool is_on_every_node(const struct socket_address *address)
                                            : memcmp(address->ip, loopback, sizeof loopback) == 0);
 }
 
-static void save_socket(const struct object *o)
+/* Returns its inode number. */
+static uint64_t save_socket(const struct object *o)
 {
     struct answer a, message;
     struct saved_socket *s = (void *)a.record;
@@ -235,7 +238,7 @@ static void save_socket(const struct object *o)
     require_own(o, "shares a socket with a process outside the task");
     const bool keeps_connections = s->has_connections && connections_save(o, s->listens);
     if (keeps_connections && !s->listens)
-        return;
+        return a.next;
     if (s->has_connections && !keeps_connections && !mover.force)
         refuse("has an open TCP connection%s; --force would reset it",
                mover.version > 1 ? " that leads out of the task" : "");
@@ -257,6 +260,7 @@ static void save_socket(const struct object *o)
             server_save(o->copy, (enum saved_kind)SAVED_SENDER, number, 0, &message))
             image_add(RECORD_SENDER, o->id, message.record, message.bytes);
     }
+    return a.next;
 }
 
 static void save_set(const struct object *o)
@@ -297,20 +301,11 @@ static _Noreturn void refuse_endpoint(const struct object *o)
     refuse("has a handle to a terminal, or to another server that cannot save it");
 }
 
-static void save_endpoint(const struct object *o)
+/* Returns endpoint_record.inode. */
+static uint64_t save_object_of(const struct object *o, enum server_kind server)
 {
     const uint64_t badge = o->info.endpoint.badge;
-    const enum server_kind server = server_of(o->info.serial, badge);
-    const bool has_objects = server < TO_PROCESSES || server == TO_TERMINALS;
-    const bool is_service = has_objects ? !badge || badge & BADGE_USER_ROLE : server != TO_PROCESSES;
     struct answer a;
-    if (server == SERVERS && nfs_endpoint_save(o))
-        return;
-    if (server == SERVERS || (server == TO_TERMINALS && mover.level < LEVEL_SAVED_TERMINALS))
-        refuse_endpoint(o);
-    IMAGE_ADD(RECORD_ENDPOINT, o->id, (&(struct endpoint_record){server, is_service, badge}));
-    if (is_service)
-        return;
     if (server == TO_PROCESSES && server_save(mover.control, SAVED_PROCESS_HANDLE, badge, 0, &a))
         image_add(RECORD_PROCESS_HANDLE, o->id, a.record, a.bytes);
     else if ((server == TO_NAMES || server == TO_NET || server == TO_TERMINALS) && badge & WATCH_SET_BADGE)
@@ -318,11 +313,26 @@ static void save_endpoint(const struct object *o)
     else if (server == TO_TERMINALS)
         terminal_save(o);
     else if (server == TO_NET)
-        save_socket(o);
+        return save_socket(o);
     else if (server == TO_DATA)
         save_file_of_data(o);
     else
-        save_file(o, server);
+        return save_file(o, server);
+    return 0;
+}
+
+static void save_endpoint(const struct object *o)
+{
+    const uint64_t badge = o->info.endpoint.badge;
+    const enum server_kind server = server_of(o->info.serial, badge);
+    const bool has_objects = server < TO_PROCESSES || server == TO_TERMINALS;
+    const bool is_service = has_objects ? !badge || badge & BADGE_USER_ROLE : server != TO_PROCESSES;
+    if (server == SERVERS && nfs_endpoint_save(o))
+        return;
+    if (server == SERVERS || (server == TO_TERMINALS && mover.level < LEVEL_SAVED_TERMINALS))
+        refuse_endpoint(o);
+    const struct endpoint_record record = {server, is_service, badge, is_service ? 0 : save_object_of(o, server)};
+    IMAGE_ADD(RECORD_ENDPOINT, o->id, &record);
 }
 
 /* Roots come first, because they decide which files are the task's. */

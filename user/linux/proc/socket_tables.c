@@ -1,5 +1,6 @@
 /* The tables of sockets in /proc/net. They have the sockets among the descriptors that the caller may see. */
 #include <abi/socket.h>
+#include <idl/file.h>
 #include <idl/socket.h>
 #include <os/syscall.h>
 #include <search.h>
@@ -41,13 +42,15 @@ static void write_unix_name(FILE *to, const struct socket_address *a)
     fputc('\n', to);
 }
 
-static void write_socket(struct listing *l, handle_t socket, uint64_t inode, uint32_t user)
+static void write_socket(struct listing *l, handle_t socket, uint32_t user)
 {
     enum { ACCEPTS = 0x10000, UNCONNECTED = 1, CONNECTED = 3 };
     struct socket_address local = {0}, peer = {0};
     const uint32_t family = setting(socket, SOCKET_FAMILY), type = setting(socket, SOCKET_TYPE);
     if ((int)SOCKET_TABLE(family, family == SOCKET_UNIX ? 0 : type) != l->kind)
         return;
+    uint64_t inode = 0;
+    (void)file_stat(socket, DEADLINE_NEVER, NULL, NULL, NULL, NULL, &inode);
     (void)socket_address_of(socket, DEADLINE_NEVER, false, &local, sizeof local, NULL);
     const bool has_peer = !socket_address_of(socket, DEADLINE_NEVER, true, &peer, sizeof peer, NULL);
     if (family == SOCKET_UNIX) {
@@ -75,7 +78,7 @@ static int compare_badges(const void *a, const void *b)
 
 static void keep_badge(void *badge) {}
 
-/* Only the network server is called, so no other server can delay the list. A socket's badge is its inode number. */
+/* Only the network server is called, so no other server can delay the list. */
 static void write_sockets_of(struct listing *l, pid_t pid)
 {
     struct process_details process = {0};
@@ -91,7 +94,7 @@ static void write_sockets_of(struct listing *l, pid_t pid)
             !tfind((void *)info.badge, &l->seen, compare_badges) &&
             (process.pid || !shoal_process_details(pid, &process))) {
             (void)tsearch((void *)info.badge, &l->seen, compare_badges);
-            write_socket(l, file.handle, info.badge, process.user.effective);
+            write_socket(l, file.handle, process.user.effective);
         }
         os_handle_close(file.handle);
     }

@@ -126,7 +126,7 @@ static err_t serve_memory(struct request *r, const struct file_memory_in *in, st
     if (in->flags & FILE_MAP_STORES || !(file->flags & OPEN_READ))
         return E_ACCESS;
     *out = (struct file_memory_out){.memory_give = true, .bytes = e->data.bytes};
-    return content_memory(file->layer->content, e->attributes.inode, &e->data, &out->memory);
+    return content_memory(file->layer->content, (uint32_t)e->attributes.inode, &e->data, &out->memory);
 }
 
 static err_t serve_seek(struct request *r, const struct file_seek_in *in, struct file_seek_out *out)

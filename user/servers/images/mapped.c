@@ -18,7 +18,7 @@
 #define TABLES_SHARE 4u /* of the node's memory, for the kernel's tables of the pages */
 
 struct mapped_file {
-    struct cache_entry cache; /* its key is the inode */
+    struct cache_entry cache; /* its key is the inode's number within the image */
     struct content *content;
     struct erofs_data data;
 };

@@ -3,6 +3,7 @@
 
 #include <abi/sizes.h>
 #include <base/compare.h>
+#include <os/inodes.h>
 #include <os/log.h>
 #include <os/startup.h>
 #include <os/syscall.h>
@@ -42,6 +43,13 @@ void names_init(void)
     if (os_create(os_budget(), OBJECT_ENDPOINT, 0, 0, 0, &names.endpoint) != E_OK ||
         os_create(os_budget(), OBJECT_NOTIFICATION, 0, 0, 0, &names.notification) != E_OK)
         os_panic("names: no endpoint");
+}
+
+uint64_t names_new_inode(void)
+{
+    static uint64_t count;
+    static_assert(PORTABLE_INODE == 1ull << OS_INODE_BITS);
+    return PORTABLE_INODE | os_inode_next(&count);
 }
 
 void names_alarm_by(uint64_t deadline_ns)

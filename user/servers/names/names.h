@@ -14,7 +14,8 @@
 #include <os/owners.h>
 #include <os/serve.h>
 
-#define BIT_TIMERS 1u /* of names.notification */
+#define BIT_TIMERS     1u           /* of names.notification */
+#define PORTABLE_INODE (1ull << 61) /* in an inode number that a file can keep on every node */
 
 struct names {
     handle_t endpoint, notification;
@@ -33,6 +34,8 @@ extern uint8_t names_bulk[IPC_LENT_MAX];
 
 /* Runs before any module starts. */
 void names_init(void);
+/* Returns a number with PORTABLE_INODE that no other file of the cluster has. */
+uint64_t names_new_inode(void);
 /* Makes the timer fire no later than the deadline. */
 void names_alarm_by(uint64_t deadline_ns);
 /* Forgets all deadlines. The server calls it before the modules' alarm functions. */

@@ -78,7 +78,7 @@ bool nfs_endpoint_save(const struct object *o)
         refuse("has used " NET_DIRECTORY "/%s, and its checkpoints then need format level 9", nfs_name(mount.number));
     if (!is_client)
         save_file(o, mount.number);
-    IMAGE_ADD(RECORD_ENDPOINT, o->id, (&(struct endpoint_record){TO_FIRST_MOUNT + mount.number, is_client, badge}));
+    IMAGE_ADD(RECORD_ENDPOINT, o->id, (&(struct endpoint_record){TO_FIRST_MOUNT + mount.number, is_client, badge, 0}));
     return true;
 }
 

@@ -5,6 +5,7 @@
 #include <base/assert.h>
 #include <base/crc32c.h>
 #include <base/try.h>
+#include <os/inodes.h>
 #include <os/syscall.h>
 #include <stdlib.h>
 #include <string.h>
@@ -16,11 +17,25 @@
 #define ENTRIES_MIN       (2 * LOOKED_UP_MAX)
 #define ADDED_POSITIONS   (1ull << 40) /* of a listing: the image's names come first, then the added ones by sequence */
 
-static uint64_t all_entries, created; /* atomic */
+#define IMAGE_BASES (1ull << 20) /* so the numbers of an image's files are below 2^53, and exact in JavaScript */
+
+static uint64_t all_entries; /* atomic */
+
+/* It is the same on every node. */
+static uint64_t inode_base_of(const struct content *c)
+{
+    return (IMAGE_BASES + crc32c(0, c->hash, strlen(c->hash)) % IMAGE_BASES) << 32;
+}
+
+static uint64_t new_inode(void)
+{
+    static uint64_t count;
+    return LAYER_NEW_INODES + os_inode_next(&count);
+}
 
 uint64_t layer_inode_number(const struct layer *l, uint64_t in_image)
 {
-    return l->content->serial << 32 | in_image;
+    return l->inode_base | in_image;
 }
 
 /* ---- the hash table and the lists of children ---- */
@@ -49,6 +64,7 @@ static void attach(struct layer *l, struct entry *e, struct entry *directory)
     ASSERT(!e->parent && e != directory);
     if (l->entries.count >= l->entries.bucket_count)
         grow_table(l, 2 * l->entries.bucket_count);
+    l->saving.entry = NULL;
     e->parent = directory;
     e->sequence = ++l->sequence;
     e->next = NULL;
@@ -61,6 +77,7 @@ static void attach(struct layer *l, struct entry *e, struct entry *directory)
 static void detach(struct layer *l, struct entry *e)
 {
     ASSERT(e->parent);
+    l->saving.entry = NULL;
     hash_remove(&l->entries, &e->link);
     *(e->previous ? &e->previous->next : &e->parent->first) = e->next;
     *(e->next ? &e->next->previous : &e->parent->last) = e->previous;
@@ -273,12 +290,11 @@ err_t entry_create(struct layer *l, struct entry *directory, const char *name, u
     struct entry *e = *entry_out = has_capacity(l) ? entry_new(name) : NULL;
     if (!e)
         return E_FULL;
-    e->attributes =
-        (struct file_attributes){.kind = kind,
-                                 .mode = mode & 07777,
-                                 .links = kind == FILE_DIRECTORY ? 2 : 1,
-                                 .device = FILE_DEVICE_IMAGE,
-                                 .inode = LAYER_NEW_INODES + __atomic_add_fetch(&created, 1, __ATOMIC_RELAXED)};
+    e->attributes = (struct file_attributes){.kind = kind,
+                                             .mode = mode & 07777,
+                                             .links = kind == FILE_DIRECTORY ? 2 : 1,
+                                             .device = FILE_DEVICE_IMAGE,
+                                             .inode = new_inode()};
     mark_modified(l, e);
     e->attributes.accessed_ns = e->attributes.modified_ns;
     place(l, e, directory);
@@ -441,7 +457,7 @@ err_t entry_restore(struct layer *l, struct entry *directory, const char *name, 
     if (!e)
         return E_FULL;
     attach(l, e, directory);
-    e->attributes.inode = LAYER_NEW_INODES + __atomic_add_fetch(&created, 1, __ATOMIC_RELAXED);
+    e->attributes.inode = inode;
     if (inode && inode < LAYER_NEW_INODES)
         return read_inode(l, (uint32_t)inode, e);
     return E_OK;
@@ -487,25 +503,14 @@ void layer_suspend(struct layer *l)
     l->content = NULL;
 }
 
-static void renumber(const struct layer *l, struct entry *e)
-{
-    if (e->attributes.inode < LAYER_NEW_INODES)
-        e->attributes.inode = layer_inode_number(l, (uint32_t)e->attributes.inode);
-}
-
-/* The image may have been read again meanwhile, and mapped files are cached by their inode numbers. */
 void layer_resume(struct layer *l, struct content *content, handle_t names)
 {
     os_handle_close(l->names);
     l->names = names;
-    if (l->content) {
+    if (l->content)
         content_close(content);
-        return;
-    }
-    l->content = content;
-    renumber(l, l->root);
-    for (struct hash_link *link = hash_after(&l->entries, NULL); link; link = hash_after(&l->entries, link))
-        renumber(l, entry_of(link));
+    else
+        l->content = content;
 }
 
 err_t layer_create(struct content *content, handle_t names, uint32_t user, struct layer **layer_out)
@@ -523,6 +528,7 @@ err_t layer_create_for(struct environment *environment, struct content *content,
         return E_NO_MEMORY;
     }
     l->content = content;
+    l->inode_base = inode_base_of(content);
     l->names = names;
     l->user = user;
     l->environment = environment;

@@ -54,6 +54,13 @@ struct layer_known {
     struct known_path *walk; /* gets the marks of the walk in progress, or NULL */
 };
 
+/* Where the next answer of a save continues. Any change of the tree clears it. */
+struct layer_cursor {
+    const struct entry *entry; /* or NULL */
+    uint32_t depth;
+    uint64_t index; /* of the saved entries before it */
+};
+
 struct layer {
     struct os_mutex mutex;
     uint32_t badges;         /* its root handle and open files */
@@ -62,9 +69,11 @@ struct layer {
     uint32_t user;           /* whom `names` stands for */
     uint64_t number;         /* of its directory there; 0: none yet */
     uint64_t sequence;
+    uint64_t inode_base; /* the high half of the numbers of the image's files */
     struct entry *root;
     struct hash_table entries; /* by directory and name */
     uint32_t looked_up;
+    struct layer_cursor saving;
     struct layer_known *known;
     uint64_t space;          /* of its struct file_key; 0 before the first watch */
     struct entry *forgotten; /* by the last request, linked by `next` */
@@ -137,7 +146,8 @@ err_t entry_next(struct layer *l, const struct entry *directory, uint64_t *posit
 
 /* For a restore: removes all entries and stored files, of which none may be open. */
 void layer_clear(struct layer *l);
-/* Appends an entry that is to be filled in. `inode` is the number that it had in another layer, or 0. */
+/* Appends an entry that is to be filled in. `inode` is the number that it had in another layer, or 0, and it keeps
+ * that. */
 err_t entry_restore(struct layer *l, struct entry *directory, const char *name, uint64_t inode,
                     struct entry **entry_out);
 

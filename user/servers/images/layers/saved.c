@@ -2,6 +2,7 @@
  * For a directory, `stored` is the file that holds its extended attributes. */
 #include "server.h"
 
+#include <abi/mounts.h>
 #include <abi/saved.h>
 #include <base/try.h>
 #include <os/capture.h>
@@ -20,16 +21,21 @@ const struct entry *next_entry(const struct entry *e, uint32_t *depth)
     return e->next;
 }
 
-static err_t save_entries(const struct layer *l, uint64_t index, struct saved_entry *rows, struct capture_save_out *out)
+static err_t save_entries(struct layer *l, uint64_t index, struct saved_entry *rows, struct capture_save_out *out)
 {
-    uint32_t depth = 0, count = 0;
-    for (const struct entry *e = l->root; e && count < ENTRIES_PER_ANSWER; e = next_entry(e, &depth)) {
+    struct layer_cursor start = {.entry = l->root};
+    if (index && l->saving.entry && l->saving.index == index)
+        start = l->saving;
+    uint32_t depth = start.depth, count = 0;
+    const struct entry *e = start.entry;
+    for (out->next = start.index; e && count < ENTRIES_PER_ANSWER; e = next_entry(e, &depth)) {
         if ((!e->changed && !e->first) || out->next++ < index)
             continue;
         rows[count] = (struct saved_entry){e->attributes, e->sequence, e->stored | e->xattrs, depth, e->changed,
                                            e->shadows,    e->removed,  e->mount_point,        ""};
         strlcpy(rows[count++].name, e->name ? e->name : "", sizeof rows->name);
     }
+    l->saving = (struct layer_cursor){e, depth, out->next};
     out->record = (const void *)rows;
     out->record_length = count * (uint32_t)sizeof *rows;
     return count ? E_OK : E_NOT_FOUND;
@@ -73,6 +79,15 @@ static err_t serve_save(struct request *r, const struct capture_save_in *in, str
     return in->what == SAVED_LAYER ? E_OK : E_BAD_MESSAGE;
 }
 
+/* The root comes first. Its number tells those that the image's files had, which earlier releases chose on each node.
+ */
+static void adopt_inode_base(struct layer *l, uint64_t root_inode)
+{
+    if (root_inode >> 32 && root_inode < LAYER_NEW_INODES)
+        l->inode_base = root_inode >> 32 << 32;
+    l->root->attributes.inode = layer_inode_number(l, (uint32_t)l->root->attributes.inode);
+}
+
 /* Its parent is the entry of that depth that was loaded last. */
 static err_t load_entry(struct layer *l, const struct saved_entry *saved)
 {
@@ -85,6 +100,8 @@ static err_t load_entry(struct layer *l, const struct saved_entry *saved)
         return E_BAD_MESSAGE;
     if (saved->depth)
         TRY(entry_restore(l, e, saved->name, saved->attributes.inode, &e));
+    else
+        adopt_inode_base(l, saved->attributes.inode);
     const uint64_t inode = e->attributes.inode;
     e->attributes = saved->attributes;
     e->attributes.inode = inode;

@@ -134,7 +134,8 @@ err_t counters_make(struct request *r, const struct names_counter_in *in, struct
     err_t err = open_make(OPEN_COUNTER, 0, OPEN_READ | OPEN_WRITE, &out->file, &file);
     if (err)
         return err;
-    file->counter = (struct counter){.type = in->type, .count = in->count, .deadline_ns = DEADLINE_NEVER};
+    file->counter = (struct counter){
+        .type = in->type, .inode = names_new_inode(), .count = in->count, .deadline_ns = DEADLINE_NEVER};
     out->file_give = true;
     return E_OK;
 }
@@ -143,13 +144,24 @@ err_t counters_open_queue(handle_t *handle_out, struct open_file **file_out)
 {
     const err_t err = open_make(OPEN_COUNTER, 0, OPEN_READ, handle_out, file_out);
     if (!err)
-        (*file_out)->counter = (struct counter){.type = COUNTER_INOTIFY, .deadline_ns = DEADLINE_NEVER};
+        (*file_out)->counter =
+            (struct counter){.type = COUNTER_INOTIFY, .inode = names_new_inode(), .deadline_ns = DEADLINE_NEVER};
     return err;
 }
 
 bool counters_is_queue(const struct open_file *file)
 {
     return file && file->kind == OPEN_COUNTER && file->counter.type == COUNTER_INOTIFY;
+}
+
+uint64_t counters_inode(const struct open_file *file)
+{
+    return file->counter.inode;
+}
+
+void counters_set_inode(struct open_file *file, uint64_t inode)
+{
+    file->counter.inode = inode;
 }
 
 static bool is_timer(const struct counter *c)

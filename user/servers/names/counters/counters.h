@@ -20,7 +20,7 @@ struct saved_file;
 struct counter {
     uint32_t type;                              /* enum counter_type */
     bool follows_date, reports_steps, has_step; /* see follow_date */
-    uint64_t count, deadline_ns, interval_ns;
+    uint64_t inode, count, deadline_ns, interval_ns;
     int64_t date_offset_ns; /* from the monotonic clock, when deadline_ns was computed */
     uint64_t checked_ns;
     struct open_file *next, **link; /* among the armed timers; link NULL: it is not */
@@ -39,6 +39,8 @@ err_t counters_read(struct open_file *file, uint32_t bytes, struct file_read_out
 err_t counters_write(struct open_file *file, const struct file_write_in *in, struct file_write_out *out);
 uint32_t counters_ready(const struct open_file *file);
 struct watch_source *counters_watchers(struct open_file *file);
+uint64_t counters_inode(const struct open_file *file);
+void counters_set_inode(struct open_file *file, uint64_t inode);
 void counters_closed(struct open_file *file);
 /* These two serve checkpoints. They handle only the fields of the record that describe a counter. */
 void counters_describe(const struct open_file *file, struct saved_file *saved);

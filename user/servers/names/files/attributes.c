@@ -8,10 +8,8 @@
 #include <os/syscall.h>
 #include <string.h>
 
-/* Inode numbers are unique in this server: memory counts from 1, and the bundle uses 1 << 32 and 2 << 32. */
-#define PART_INODES    (1ull << 32)
-#define PIPE_INODES    (3ull << 32)
-#define COUNTER_INODES (4ull << 32)
+/* The server's own nodes count from 1, and the bundle uses 1 << 32 and 2 << 32. All else has names_new_inode. */
+#define PART_INODES (1ull << 32)
 
 /* A directory's own name, its ".", and the ".." of each subdirectory. */
 static uint32_t directory_links(uint32_t subdirectories)
@@ -112,15 +110,12 @@ struct file_attributes attributes_of_file(const struct open_file *file)
     if (file->kind == OPEN_BUNDLE_LIST)
         return attributes_of_bundle_directory(file->path);
     if (file->kind == OPEN_COUNTER)
-        return (struct file_attributes){.kind = FILE_COUNTER,
-                                        .mode = 0600,
-                                        .links = 1,
-                                        .device = FILE_DEVICE_PIPES,
-                                        .inode = COUNTER_INODES + open_badge(file) - 1};
+        return (struct file_attributes){
+            .kind = FILE_COUNTER, .mode = 0600, .links = 1, .device = FILE_DEVICE_PIPES, .inode = counters_inode(file)};
     if (file->kind != OPEN_PIPE)
         return attributes_of_node(file->index);
     struct file_attributes attributes = {
-        .kind = FILE_PIPE, .mode = 0666, .links = 1, .device = FILE_DEVICE_PIPES, .inode = PIPE_INODES + file->index};
+        .kind = FILE_PIPE, .mode = 0666, .links = 1, .device = FILE_DEVICE_PIPES, .inode = pipes_inode(file)};
     if (pipes_node(file) != MEMFS_NONE)
         attributes = attributes_of_node(pipes_node(file));
     attributes.bytes = pipes_filled(file);

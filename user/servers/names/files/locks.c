@@ -78,13 +78,19 @@ static const struct vfs_lock *blocker_of(const struct vfs_lock *owner)
     return NULL;
 }
 
+/* Two tasks can bring the same inode number from a node of release 0.8, so that does not tell files apart. */
+static uint64_t key_of(const struct open_file *file)
+{
+    return (uint64_t)file->kind << 32 | (file->kind == OPEN_COUNTER ? open_badge(file) : file->index);
+}
+
 /* Checks a request and adds the file that it is about. */
 static err_t complete(const struct request *r, struct range_lock *wanted)
 {
     const struct open_file *file = open_of_badge(r->badge);
     if (!file || file->flags & OPEN_NAME_ONLY)
         return E_BAD_HANDLE;
-    wanted->inode = attributes_of_file(file).inode;
+    wanted->inode = key_of(file);
     wanted->user = file->user;
     wanted->lock.file = (uint32_t)r->badge;
     return wanted->lock.type > FILE_LOCK_EXCLUSIVE || wanted->lock.first > wanted->lock.last ? E_INVALID : E_OK;

@@ -4,7 +4,7 @@
 #include <vfs/locks.h>
 
 struct range_lock {
-    uint64_t inode;
+    uint64_t inode; /* any number that stands for the file while it is open */
     struct vfs_lock lock;
     uint32_t user; /* whose share it counts for */
 };

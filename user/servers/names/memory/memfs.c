@@ -46,26 +46,21 @@ static void mark_modified(struct memfs_node *node, uint64_t now_ns)
     node->modified_ns = node->changed_ns = now_ns;
 }
 
-static void node_link(struct memfs *fs, uint32_t n, uint32_t dir, const char *name)
+/* `previous` is MEMFS_NONE for the first place. */
+static void siblings_enter(struct memfs *fs, uint32_t n, uint32_t previous)
 {
-    struct memfs_node *node = &fs->nodes[n], *parent = &fs->nodes[dir];
-    node->name_bytes = (uint8_t)strlen(name);
-    memcpy(node->name, name, node->name_bytes + 1u);
-    node->parent = dir;
-    node->next = MEMFS_NONE;
-    node->previous = parent->last_child;
-    if (parent->last_child != MEMFS_NONE)
-        fs->nodes[parent->last_child].next = n;
+    struct memfs_node *node = &fs->nodes[n], *parent = &fs->nodes[node->parent];
+    uint32_t *link = previous == MEMFS_NONE ? &parent->first_child : &fs->nodes[previous].next;
+    node->previous = previous;
+    node->next = *link;
+    *link = n;
+    if (node->next != MEMFS_NONE)
+        fs->nodes[node->next].previous = n;
     else
-        parent->first_child = n;
-    parent->last_child = n;
-    node->sequence = ++fs->sequence;
-    node->linked = true;
-    parent->subdirectories += node->kind == FILE_DIRECTORY;
-    hash_insert(&fs->linked, &node->by_name, hash_of(dir, node->name, node->name_bytes));
+        parent->last_child = n;
 }
 
-static void node_unlink(struct memfs *fs, uint32_t n)
+static void siblings_leave(struct memfs *fs, uint32_t n)
 {
     struct memfs_node *node = &fs->nodes[n], *parent = &fs->nodes[node->parent];
     if (node->previous != MEMFS_NONE)
@@ -76,6 +71,25 @@ static void node_unlink(struct memfs *fs, uint32_t n)
         fs->nodes[node->next].previous = node->previous;
     else
         parent->last_child = node->previous;
+}
+
+static void node_link(struct memfs *fs, uint32_t n, uint32_t dir, const char *name)
+{
+    struct memfs_node *node = &fs->nodes[n], *parent = &fs->nodes[dir];
+    node->name_bytes = (uint8_t)strlen(name);
+    memcpy(node->name, name, node->name_bytes + 1u);
+    node->parent = dir;
+    siblings_enter(fs, n, parent->last_child);
+    node->sequence = ++fs->sequence;
+    node->linked = true;
+    parent->subdirectories += node->kind == FILE_DIRECTORY;
+    hash_insert(&fs->linked, &node->by_name, hash_of(dir, node->name, node->name_bytes));
+}
+
+static void node_unlink(struct memfs *fs, uint32_t n)
+{
+    struct memfs_node *node = &fs->nodes[n], *parent = &fs->nodes[node->parent];
+    siblings_leave(fs, n);
     node->linked = false;
     parent->subdirectories -= node->kind == FILE_DIRECTORY;
     hash_remove(&fs->linked, &node->by_name);
@@ -277,6 +291,39 @@ void memfs_exchange(struct memfs *fs, uint32_t a, uint32_t b, uint64_t now_ns)
     node_link(fs, b, dir_of_a, name_of_a);
     mark_modified(&fs->nodes[dir_of_a], now_ns);
     mark_modified(&fs->nodes[dir_of_b], now_ns);
+}
+
+/* The last name of the directory whose sequence is at most that, or MEMFS_NONE. */
+static uint32_t last_up_to(const struct memfs *fs, uint32_t dir, uint64_t sequence, uint32_t start)
+{
+    const struct memfs_node *nodes = fs->nodes;
+    uint32_t n =
+        start != MEMFS_ROOT && nodes[start].linked && nodes[start].parent == dir ? start : nodes[dir].last_child;
+    while (nodes[n].next != MEMFS_NONE && nodes[nodes[n].next].sequence <= sequence)
+        n = nodes[n].next;
+    while (n != MEMFS_NONE && nodes[n].sequence > sequence)
+        n = nodes[n].previous;
+    return n;
+}
+
+void memfs_place(struct memfs *fs, uint32_t n, uint64_t sequence)
+{
+    struct memfs_node *nodes = fs->nodes;
+    ASSERT(n != MEMFS_ROOT && nodes[n].linked);
+    if (nodes[n].sequence == sequence)
+        return;
+    uint32_t previous = last_up_to(fs, nodes[n].parent, sequence, fs->placed), twins = 0;
+    for (uint32_t at = previous; at != MEMFS_NONE && nodes[at].sequence == sequence; at = nodes[at].previous)
+        twins++;
+    if (twins >= MEMFS_TWINS_MAX)
+        return;
+    if (previous != n) {
+        siblings_leave(fs, n);
+        siblings_enter(fs, n, previous);
+    }
+    nodes[n].sequence = sequence;
+    fs->sequence = larger(fs->sequence, sequence);
+    fs->placed = n;
 }
 
 uint32_t memfs_entry(const struct memfs *fs, uint32_t dir, uint64_t position)

@@ -16,6 +16,7 @@
 
 #define MEMFS_ROOT       0u
 #define MEMFS_NONE       UINT32_MAX
+#define MEMFS_TWINS_MAX  8u /* names of a directory that have the same sequence */
 #define MEMFS_DIRECT     4u
 #define MEMFS_REFS       (PAGE_BYTES / sizeof(uint32_t))
 #define MEMFS_FILE_PAGES (MEMFS_DIRECT + MEMFS_REFS * MEMFS_REFS * (1 + MEMFS_REFS))
@@ -32,6 +33,7 @@ struct memfs_users {
     uint64_t first, latest; /* users */
     uint64_t changer;       /* the last user that has changed it, until that has ended */
     uint64_t mover;         /* the user that has restored it */
+    uint64_t left_by;       /* the last movable task that has moved on with a copy of it */
     bool with_all;          /* `task` takes everything below it too */
     bool task_has_ended;    /* on this node */
 };
@@ -51,7 +53,7 @@ struct memfs_node {
     uint32_t user; /* only memfs_set_owner changes it */
     uint32_t nominal_user, nominal_group;
     uint32_t tag;      /* the owner's, for nodes that are neither file nor directory */
-    uint64_t sequence; /* rises with each link; readdir goes by it */
+    uint64_t sequence; /* rises with each link, unless memfs_place sets it; readdir goes by it */
     uint64_t inode, bytes, accessed_ns, modified_ns, changed_ns;
     uint32_t direct[MEMFS_DIRECT];
     uint32_t table, far_table; /* pages of refs: two levels for the next 4 GiB, and three for the rest */
@@ -113,6 +115,7 @@ struct memfs {
     uint32_t memory_pages;        /* of all nodes; they count against the pool's limit */
     uint32_t next_new, free_list; /* free nodes are linked through `next` */
     uint64_t sequence;
+    uint32_t placed; /* by the last memfs_place, whose search the next one continues */
     uint32_t node_limit, node_count;
     struct memfs_node *nodes;
     struct hash_table linked; /* by directory and name */
@@ -180,6 +183,9 @@ err_t memfs_unlink(struct memfs *fs, uint32_t node, uint64_t now_ns);
 err_t memfs_rename(struct memfs *fs, uint32_t node, uint32_t dir, const char *name, uint64_t now_ns);
 /* Gives each node the other's name. */
 void memfs_exchange(struct memfs *fs, uint32_t a, uint32_t b, uint64_t now_ns);
+/* Gives a name the sequence that it had on another node, and the place in its directory that follows from it. It stays
+ * where it is if MEMFS_TWINS_MAX names have that sequence. Calls for one directory are fast in rising order. */
+void memfs_place(struct memfs *fs, uint32_t node, uint64_t sequence);
 
 void memfs_hold(struct memfs *fs, uint32_t node);
 void memfs_release(struct memfs *fs, uint32_t node);

@@ -23,16 +23,24 @@ static bool add_entry(struct listing *l, enum file_kind kind, const char *name, 
     return true;
 }
 
-/* False if not all fit. */
+/* False if not all fit. No position lies between names with the same sequence, so one answer has all or none of them.
+ */
 static bool list_memory(uint32_t dir, uint64_t base, struct listing *l)
 {
+    static_assert(MEMFS_TWINS_MAX * (PATH_PART_MAX + 1 + 2 * sizeof(uint64_t)) <= FILE_READDIR_ENTRIES_MAX);
     const struct memfs_node *nodes = memfs.nodes;
+    uint32_t used_at_position = l->used;
     for (uint32_t n = memfs_entry(&memfs, dir, l->position - base); n != MEMFS_NONE; n = nodes[n].next) {
         const uint32_t shown = nodes[dir].view == VIEW_BESIDE ? views_listed(dir, n) : n;
         if (shown != MEMFS_NONE &&
-            !add_entry(l, nodes[shown].kind, nodes[shown].name, nodes[memfs_content(&memfs, shown)].inode))
+            !add_entry(l, nodes[shown].kind, nodes[shown].name, nodes[memfs_content(&memfs, shown)].inode)) {
+            l->used = used_at_position;
             return false;
-        l->position = base + nodes[n].sequence + 1;
+        }
+        if (nodes[n].next == MEMFS_NONE || nodes[nodes[n].next].sequence != nodes[n].sequence) {
+            l->position = base + nodes[n].sequence + 1;
+            used_at_position = l->used;
+        }
     }
     return true;
 }

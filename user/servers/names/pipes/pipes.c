@@ -70,6 +70,16 @@ uint32_t pipes_node(const struct open_file *file)
     return pipe_states[file->index].node;
 }
 
+uint64_t pipes_inode(const struct open_file *file)
+{
+    return pipe_states[file->index].inode;
+}
+
+void pipes_set_inode(const struct open_file *file, uint64_t inode)
+{
+    pipe_states[file->index].inode = inode;
+}
+
 uint32_t pipes_filled(const struct open_file *file)
 {
     return pipe_filled(&pipe_of(file)->pipe);
@@ -97,7 +107,8 @@ static err_t open_new(uint32_t flags, uint32_t *pipe_out, handle_t *end_out)
     if (!table_take(&pipe_table, names.user, pipe_out))
         return E_FULL;
     struct pipe_state *p = &pipe_states[*pipe_out];
-    *p = (struct pipe_state){.node = MEMFS_NONE, .user = names.user, .pipe.capacity = PAGE_BYTES};
+    *p = (struct pipe_state){
+        .node = MEMFS_NONE, .user = names.user, .inode = names_new_inode(), .pipe.capacity = PAGE_BYTES};
     if (may_resize(p, PIPE_PAGES))
         p->pipe.capacity = 0;
     err_t err = open_end(*pipe_out, flags, end_out);

@@ -48,6 +48,8 @@ void pipes_end_closed(struct open_file *file);
 /* These leave a ring in place. */
 bool pipes_are_packets_allowed(const struct open_file *file);
 uint32_t pipes_node(const struct open_file *file); /* MEMFS_NONE: the pipe has no name */
+uint64_t pipes_inode(const struct open_file *file);
+void pipes_set_inode(const struct open_file *file, uint64_t inode);
 /* The end is read or polled for input. */
 void pipes_note_demand(const struct open_file *file);
 uint32_t pipes_ready(const struct open_file *file, uint32_t events);

@@ -17,6 +17,7 @@ struct pipe_state {
     uint32_t node;        /* of a named pipe, whose tag is then this pipe + 1; else MEMFS_NONE */
     uint32_t user;        /* who made it; see buffers.h */
     uint32_t packet_page; /* holds its struct packets, once an end has had OPEN_DIRECT */
+    uint64_t inode;       /* a named pipe shows that of its node instead */
     struct pipe pipe;
     struct ring_state ring;
 };

@@ -15,21 +15,16 @@
 #include <base/try.h>
 #include <os/capture.h>
 #include <os/ration.h>
-#include <os/startup.h>
 #include <string.h>
+#include <vfs/serve.h>
 
-#define PORTABLE_INODE (1ull << 61) /* with 61 random bits, so that the file can keep its number on every node */
-
+/* Any file can become a task's. Those that the server makes before its first request have the same numbers on all
+ * nodes. */
 void saved_note_creation(uint32_t n)
 {
-    struct memfs_node *node = &memfs.nodes[n];
-    uint64_t random;
     (void)users_note(n, USE_CREATES);
-    if (!node->users.task)
-        return;
-    if (os_control(os_startup_handle(STARTUP_SYSTEM), OP_SYSTEM_RANDOM, (uint64_t)&random, sizeof random, 0, 0).err ==
-        E_OK)
-        node->inode = PORTABLE_INODE | random % PORTABLE_INODE;
+    if (names.request)
+        memfs.nodes[n].inode = names_new_inode();
 }
 
 /* Also if only another of its names is the task's. */
@@ -132,6 +127,7 @@ static err_t save_file(struct open_file *file, uint64_t task, struct capture_sav
         describe_memory_file(file, task, &saved);
     } else if (file->kind == OPEN_PIPE) {
         describe_pipe(file, task, &saved);
+        out->next = saved.node ? 0 : pipes_inode(file);
     } else if (file->kind == OPEN_PART) {
         saved.kind = SAVED_AS_COPY;
     } else if (file->kind == OPEN_BUNDLE_LIST) {
@@ -140,6 +136,7 @@ static err_t save_file(struct open_file *file, uint64_t task, struct capture_sav
     } else if (file->kind == OPEN_COUNTER) {
         saved.kind = SAVED_AS_COUNTER;
         counters_describe(file, &saved);
+        out->next = counters_inode(file);
     } else {
         return CAPTURE_REFUSE(out, "has an open file of a kind that cannot be saved");
     }
@@ -178,6 +175,18 @@ static err_t serve_save(struct request *r, const struct capture_save_in *in, str
 
 /* ---- loading ---- */
 
+/* A number that is not portable comes from release 0.8 or earlier, and another task may bring the same one. So only
+ * files in a scratch directory or a layer keep it, where no program sees both. */
+static void set_number_and_times(struct memfs_node *content, const struct file_attributes *a)
+{
+    if (a->inode & PORTABLE_INODE || content->area)
+        content->inode = a->inode;
+    mapping_note_stores(content); /* or those of the restore would set the times later */
+    content->accessed_ns = a->accessed_ns;
+    content->modified_ns = a->modified_ns;
+    content->changed_ns = a->changed_ns;
+}
+
 /* With its old place in its directory, a listing that was in progress continues where it was. The
  * file must be the user's, whose other processes could have put another at its path. */
 static err_t load_node(const struct request *r, uint64_t task, const struct saved_node *saved)
@@ -187,8 +196,8 @@ static err_t load_node(const struct request *r, uint64_t task, const struct save
     if (!memchr(saved->path, 0, sizeof saved->path))
         return E_BAD_MESSAGE;
     TRY(tree_find_node(saved->path, E_NO_ENTRY, &n));
-    struct memfs_node *node = &memfs.nodes[n], *content = &memfs.nodes[memfs_content(&memfs, n)];
-    if (user && content->user != user)
+    struct memfs_node *content = &memfs.nodes[memfs_content(&memfs, n)];
+    if (n == MEMFS_ROOT || (user && content->user != user))
         return E_ACCESS;
     users_restore(r, content->content, task);
     memfs_set_owner(&memfs, content->content, saved->attributes.user);
@@ -197,14 +206,48 @@ static err_t load_node(const struct request *r, uint64_t task, const struct save
         content->origin = (uint8_t)saved->reference;
         content->seals |= (uint8_t)(saved->reference >> SAVED_SEALS_SHIFT);
     }
-    if (saved->attributes.inode & PORTABLE_INODE)
-        content->inode = saved->attributes.inode;
-    if (node->next == MEMFS_NONE &&
-        (node->previous == MEMFS_NONE || memfs.nodes[node->previous].sequence < saved->sequence))
-        node->sequence = saved->sequence;
-    if (memfs.sequence <= node->sequence)
-        memfs.sequence = node->sequence + 1;
+    set_number_and_times(content, &saved->attributes);
+    memfs_place(&memfs, n, saved->sequence);
     return E_OK;
+}
+
+/* The mover has opened the file by a path that the owner's other processes could have changed. It need not be the
+ * owner's, but it must have been made in the scratch directory. */
+static err_t load_status_in_scratch(const struct open_file *file, const struct open_file *scratch,
+                                    const struct saved_status *saved)
+{
+    struct memfs_node *content = &memfs.nodes[file->index];
+    if (!scratch || scratch->kind != OPEN_MEMORY || !content->area || content->area != memfs.nodes[scratch->index].area)
+        return E_ACCESS;
+    set_number_and_times(content, &saved->attributes);
+    const struct memfs_node *name = &memfs.nodes[file->name];
+    if (saved->sequence && name->linked && name->content == file->index)
+        memfs_place(&memfs, file->name, saved->sequence);
+    return E_OK;
+}
+
+static err_t load_status(const struct request *r, struct open_file *file, const struct capture_load_in *in)
+{
+    const struct saved_status *saved = in->record;
+    if (!file || in->record_length != sizeof *saved)
+        return E_BAD_MESSAGE;
+    if (file->kind == OPEN_MEMORY)
+        return load_status_in_scratch(file, open_of_badge(vfs_badge_of(r, in->related)), saved);
+    if (file->kind == OPEN_PIPE)
+        pipes_set_inode(file, saved->attributes.inode);
+    else if (file->kind == OPEN_COUNTER)
+        counters_set_inode(file, saved->attributes.inode);
+    else
+        return E_BAD_MESSAGE;
+    return E_OK;
+}
+
+/* A directory is no copy: the task uses it again. */
+static void renumber_left_copies(uint64_t task)
+{
+    for (uint32_t n = 0; n < memfs.next_new; n++)
+        if (memfs.nodes[n].kind && memfs.nodes[n].kind != FILE_DIRECTORY && users_is_left_copy(n, task))
+            memfs.nodes[n].inode = names_new_inode();
 }
 
 static err_t load_directory(uint64_t task, const char *path)
@@ -240,6 +283,8 @@ static err_t serve_load(struct request *r, const struct capture_load_in *in, str
     }
     if (!in->subject)
         return E_NO_RIGHT;
+    if (in->what == SAVED_STATUS)
+        return load_status(r, file, in);
     if (counters_is_queue(file))
         return queues_load(file, in);
     if (in->what == SAVED_LEFTOVER && memchr(in->record, 0, in->record_length))
@@ -252,6 +297,8 @@ static err_t serve_load(struct request *r, const struct capture_load_in *in, str
         return pipes_load_packets(file, in);
     if (in->what == SAVED_REMOVAL)
         users_remove_files(in->subject);
+    else if (in->what == SAVED_ARRIVAL)
+        renumber_left_copies(in->subject);
     else if (in->what == SAVED_FILE && in->record_length == sizeof(struct saved_file) && file &&
              file->kind == OPEN_COUNTER)
         counters_load(file, in->record);

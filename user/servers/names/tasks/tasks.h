@@ -39,7 +39,7 @@ void tasks_before_write(const struct request *r, uint32_t node, uint64_t count);
 enum file_use { USE_READS, USE_RENAMES, USE_WRITES, USE_EMPTIES, USE_CREATES };
 /* Records what names.request does with the node, and returns that request's user. */
 uint64_t users_note(uint32_t node, enum file_use use);
-/* Records that names.request has created the node. A movable task's file gets an inode number that it can keep. */
+/* Records that names.request has created the node. It gets an inode number that it can keep in a move. */
 void saved_note_creation(uint32_t node);
 uint64_t users_of_request(const struct request *r);
 bool users_is_tasks(uint32_t node, uint64_t task);

@@ -250,7 +250,14 @@ static bool remove_file(uint32_t n, uint64_t task)
         return tree_unlink(n) == E_OK;
     forget_user(&content->users, user_of_task(task), LASTING_USER);
     content->users.task = 0;
+    content->users.left_by = task;
     return false;
+}
+
+bool users_is_left_copy(uint32_t content, uint64_t task)
+{
+    const struct memfs_users *u = &memfs.nodes[content].users;
+    return u->task ? u->task == task && u->task_has_ended : u->left_by == task;
 }
 
 void users_remove_files(uint64_t task)
