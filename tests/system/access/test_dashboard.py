@@ -1,11 +1,13 @@
 """The dashboard in headless Chromium, and a web service that is run and watched from the host."""
+import contextlib
 import os
 import tempfile
 
 import pytest
+from selenium.common.exceptions import NoSuchElementException, StaleElementReferenceException
 from selenium.webdriver.common.by import By
 
-from access_clients import HANG_S, TOP, Api, ok, run, runner, shell
+from access_clients import HANG_S, TOP, Api, Visitor, ok, run, runner, shell
 from chromium import start_chromium
 from clusters import booted
 
@@ -33,8 +35,11 @@ class Page:
         return self.browser.find_element(By.CSS_SELECTOR, selector)
 
     def shows(self, selector, text):
+        def has_text():
+            with contextlib.suppress(NoSuchElementException, StaleElementReferenceException):  # the document is being replaced
+                return text in self.find(selector).text
         try:
-            self.cluster.wait_until(lambda: text in self.find(selector).text, f"{selector} shows {text!r}", HANG_S)
+            self.cluster.wait_until(has_text, f"{selector} shows {text!r}", HANG_S)
         finally:
             print(f"{selector}: {self.find(selector).text!r}")
 
@@ -85,6 +90,36 @@ def test_job_is_submitted_and_stopped_and_text_stays_text(cluster, page):
     assert page.browser.find_elements(By.CSS_SELECTOR, "img, b") == []
     page.confirm("#jobs [name=stop]")
     page.shows("#jobs", "markup stopped")
+
+
+def test_signing_out_leaves_nothing_behind(cluster, page, tmp_path):
+    def remains():
+        return page.browser.execute_script("""return [document.documentElement.outerHTML, location.href,
+            JSON.stringify([sessionStorage, localStorage]), ...[...document.querySelectorAll("input")].map(({value}) => value)
+        ].join()""")
+
+    alice = Visitor(cluster, tmp_path)
+    ok(cluster.ssh(1, "access add-key alice --role account", alice.public))
+    ok(alice("run --job --wait --name hers echo private-output"))
+    link = ok(alice("access dashboard")).strip().partition("#token=")[2]
+    lasting = ok(alice("access add-token")).strip()
+    for token in lasting, link:
+        page.browser.get(f"{cluster.url(1)}#token={token}")
+        page.shows("#where", "account alice")
+        page.find("#filter [name=text]").send_keys("hers")
+        page.shows("#jobs", "hers succeeded")
+        page.cluster.wait_until(lambda: "markup" not in page.find("#jobs").text, "the list is filtered", HANG_S)
+        page.find("#jobs [name=show]").click()
+        page.shows("#log", "private-output")
+        if token == lasting:
+            page.find("#submit [name=command]").send_keys("unsent-command")
+        page.find("#sign-out").click()
+        page.shows("#sign-in", "Sign in")
+        assert not page.find("#banner").text
+        assert [word for word in ("alice", "hers", "private-output", "unsent-command", token) if word in remains()] == []
+    Api(cluster, token=lasting)("DELETE", "/v1/link", expect=400)
+    page.browser.get(f"{cluster.url(1)}#token={link}")
+    page.shows("#banner", "not valid")
 
 
 def test_the_form_reserves_resources_and_the_queue_explains_a_wait(cluster, page, logs):

@@ -271,6 +271,16 @@ struct identity identity_of_token(const char *token)
     return identity_has_expired(&who) ? (struct identity){.role = ROLE_NONE} : who;
 }
 
+err_t link_revoke(const char *token)
+{
+    char digest[DIGEST_TEXT_BYTES], cluster_key[SHOAL_KEY_MAX + 1];
+    if (!text_digest(token, digest))
+        return E_NO_MEMORY;
+    snprintf(cluster_key, sizeof cluster_key, CREDENTIAL_PREFIX "link/%s", digest);
+    const err_t err = shoal_delete(shoal_cluster(), shoal_in_ms(CLUSTER_LIMIT_MS), cluster_key, SHOAL_ANY_REVISION);
+    return err == E_NOT_FOUND ? E_OK : err;
+}
+
 bool token_is_plausible(const char *token)
 {
     char digest[DIGEST_TEXT_BYTES], cluster_key[SHOAL_KEY_MAX + 1], record[SECRET_BYTES];

@@ -32,6 +32,8 @@ struct identity identity_of_ssh_key(ssh_key key, const char *login_name);
 struct identity identity_of_token(const char *token);
 /* Blocks. Whether this node's own copy of the credentials has the token. It costs the cluster nothing. */
 bool token_is_plausible(const char *token);
+/* Blocks. It also succeeds if the dashboard link has already ended. */
+err_t link_revoke(const char *token);
 /* Parses the record "ROLE NAME", "account NAME ID" or "ROLE NAME ID SELF_SERVICE EXPIRES". Anything else gives
  * ROLE_NONE. */
 struct identity identity_parse(const char *record);

@@ -141,7 +141,7 @@ handler api_job_submit, api_job_plan, api_capacity, api_node_labels;
 handler api_file_get, api_file_put, api_file_change, api_file_delete, api_directory_make;
 handler api_processes, api_process_kill, api_node_log, api_command;
 handler api_backup, api_upgrade, api_upgrade_start, api_upgrade_finalize;
-handler api_credentials, api_credential_add, api_credential_revoke, api_credential_remove, api_site_ids;
+handler api_credentials, api_credential_add, api_credential_revoke, api_credential_remove, api_link_end, api_site_ids;
 handler api_metrics;
 
 /* metrics.c */

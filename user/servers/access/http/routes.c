@@ -57,6 +57,7 @@ static const struct route {
     {"POST", "/v1/credentials", "", QUORUM | WORKER, api_credential_add},
     {"DELETE", "/v1/credentials", "credential", QUORUM | WORKER, api_credential_revoke},
     {"DELETE", "/v1/credentials/*", "stop", QUORUM | WORKER, api_credential_remove},
+    {"DELETE", "/v1/link", "", QUORUM, api_link_end},
     {"GET", "/v1/site-ids", "", QUORUM | WORKER, api_site_ids},
     {"GET", "/v1/capacity", "", QUORUM, api_capacity},
     {"GET", "/v1/partitions", "", QUORUM, api_partitions},
@@ -122,7 +123,8 @@ static const struct asset {
     {"/dashboard.js", "dashboard.js", "text/javascript"}, {"/plots.js", "plots.js", "text/javascript"},
     {"/views.js", "views.js", "text/javascript"},         {"/dygraph.js", "dygraph.js.gz", "text/javascript"},
     {"/jobs.js", "jobs.js", "text/javascript"},           {"/elements.js", "elements.js", "text/javascript"},
-    {"/nodes.js", "nodes.js", "text/javascript"},         {"/openapi.yaml", "openapi.yaml", TYPE_TEXT},
+    {"/nodes.js", "nodes.js", "text/javascript"},         {"/session.js", "session.js", "text/javascript"},
+    {"/openapi.yaml", "openapi.yaml", TYPE_TEXT},
 };
 
 static bool admit(struct rate buckets[PEER_BUCKETS], uint32_t peer, uint32_t per_second, uint32_t burst)
@@ -209,7 +211,8 @@ static void record_admin_action(const struct exchange *x, const struct route *r)
  * None of them may run a command of the caller's choice, because that could create a lasting credential. */
 static bool serves_dashboard(const struct route *r)
 {
-    static handler *const actions[] = {api_job_stop, api_job_retry, api_job_release, api_node_drain, api_node_resume};
+    static handler *const actions[] = {api_job_stop,   api_job_retry,   api_job_release,
+                                       api_node_drain, api_node_resume, api_link_end};
     static const char *const views[] = {"/v1/status", "/v1/nodes", "/v1/disks",    "/v1/fs",
                                         "/v1/locks",  "/v1/jobs",  "/v1/capacity", "/v1/images"};
     bool serves = false;

@@ -1,8 +1,9 @@
-// Signs in, polls the API and carries out the operator's actions.
+// Polls the API and carries out the operator's actions.
 import {element, isLarge, note} from "./elements.js";
 import * as jobs from "./jobs.js";
 import {panel} from "./nodes.js";
 import {plot, plotTask} from "./plots.js";
+import {beginSession, endSession, token} from "./session.js";
 import * as views from "./views.js";
 
 const POLL_MS = 2000;
@@ -26,12 +27,12 @@ let clockOffset = 0;
 let storageHealth = "unknown";
 
 async function request(path, options = {}, limit = ACTION_LIMIT_MS) {
-  const headers = {Authorization: `Bearer ${sessionStorage.token}`};
+  const headers = {Authorization: `Bearer ${token}`};
   // @ts-ignore: TypeScript 4.8 does not know AbortSignal.timeout.
   const signal = AbortSignal.timeout(limit);
   const response = await fetch(`v1/${path}`, {...options, headers, signal});
   const body = await (response.headers.get("Content-Type") === "application/json" ? response.json() : response.text());
-  if (response.status === 401) useToken("", "The token is not valid. If it came from a link, it may have expired.");
+  if (response.status === 401) endSession("The token is not valid. If it came from a link, it may have expired.");
   if (!response.ok) throw new Error(body.error);
   return [body, response.headers.get("Shoal-Missing")];
 }
@@ -164,21 +165,19 @@ function showCluster(status, nodes) {
 }
 
 async function refresh() {
-  if (!sessionStorage.token || document.hidden || loading.has("status")) return;
+  if (!token || document.hidden || loading.has("status")) return;
   loading.add("status");
   try {
     showCluster(await api("status", {}, STATUS_LIMIT_MS), (await keptRequest("nodes", STATUS_LIMIT_MS))[0]);
     $("main").classList.remove("stale");
   } catch (error) {
-    if (sessionStorage.token) warn(`This node does not answer (${error.message}). Any other node serves the same dashboard.`);
+    if (token) warn(`This node does not answer (${error.message}). Any other node serves the same dashboard.`);
     $("main").classList.add("stale");
   }
   loading.delete("status");
 }
 
-function useToken(token, warning = "") {
-  sessionStorage.token = token;
-  kept.clear();
+function showSession(warning) {
   $("#sign-in").hidden = Boolean(token);
   $("main").hidden = $("#sign-out").hidden = !token;
   $("#submit").hidden = token.startsWith("link-");
@@ -231,22 +230,9 @@ $("#submit").onsubmit = (event) => {
 };
 $("#submit [name=image]").onfocus = () => api("images").then(
   (images) => update($("#images"), images.map(({name}) => element("option", {value: name}))), () => update($("#images"), []));
-$("#sign-in").onsubmit = (event) => {
-  event.preventDefault();
-  useToken(event.target.token.value.trim());
-  event.target.reset();
-};
 $("#rank").oninput = ({target}) => chooseRank(target.value);
 $("#node-search").oninput = () => showNodes(0);
 $("#filter").oninput = loadJobs;
 $("#filter").onsubmit = (event) => event.preventDefault();
-$("#sign-out").onclick = () => useToken("");
-
-function signInFromLink() {
-  const linked = new URLSearchParams(location.hash.slice(1)).get("token");
-  history.replaceState(null, "", location.pathname);
-  useToken(linked ?? sessionStorage.token ?? "");
-}
-window.onhashchange = signInFromLink;
-signInFromLink();
+beginSession($("#sign-in"), $("#sign-out"), showSession);
 setInterval(refresh, POLL_MS);

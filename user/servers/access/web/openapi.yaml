@@ -728,6 +728,12 @@ paths:
           description: What was ended or still runs, and which nodes did not answer
           content: {application/json: {schema: {type: object, properties: {warnings: {type: array, items: {type: string}}}}}}
         default: *error
+  /v1/link:
+    delete:
+      summary: End the dashboard link whose token this request has
+      responses:
+        "200": {description: It is revoked, content: {application/json: {schema: {type: object}}}}
+        default: *error
   /v1/capacity:
     get:
       summary: The nodes' capacity, reservations and labels

@@ -1,4 +1,4 @@
-/* /v1/credentials and /v1/site-ids. These handlers run in a worker, since they use libssh. */
+/* /v1/credentials, /v1/link and /v1/site-ids. Those that use libssh run in a worker. */
 #include "accounts/site_records.h"
 #include "credentials/enrolment.h"
 #include "http/http.h"
@@ -84,6 +84,17 @@ void api_credential_remove(struct exchange *x)
     begin_with_warnings(x);
     if (controlled(x, enrolment_remove(&x->control, x->name, stops))) {
         json_end(&x->json);
+        json_end(&x->json);
+    }
+}
+
+/* Whoever has a link may end it, so this acts with the server's own rights. */
+void api_link_end(struct exchange *x)
+{
+    if (!x->who.expires_s) {
+        refuse(x, 400, "this token is no dashboard link; DELETE /v1/credentials revokes it");
+    } else if (succeeded(x, link_revoke(strchr(x->authorization, ' ') + 1))) {
+        json_object(&x->json, NULL);
         json_end(&x->json);
     }
 }
