@@ -55,6 +55,7 @@ CPPCHECK = ["cppcheck", "-q", "--std=c11", "--enable=warning,performance,portabi
             "--template={file}:{line}: {message} [{id}]",
             *[f"--suppress={name}" for name in CPPCHECK_IGNORED + CPPCHECK_IGNORED_13 + CPPCHECK_FALSE]]
 CHANGED_SECONDS = 120
+CHANGELOG_WORDS = 6000
 TIDY_FLAGS = ["-std=c23", "-ffreestanding"]
 # The analyser does not know C23's va_start, and takes every va_list for uninitialised.
 TIDY_CHECKS = ("-*,clang-analyzer-*,-clang-analyzer-security.insecureAPI.*,-clang-analyzer-core.FixedAddressDereference,"
@@ -143,9 +144,19 @@ def check_abi(top):
     return lines + [f"the contract changed: if that is meant, renew {GOLDEN} with tools/check/check.py --write"] if lines else []
 
 
+def check_changelog(top: str) -> list[str]:
+    """Counts words as `wc -w` does."""
+    page = Path(top, "CHANGELOG.md")
+    words = len(page.read_text().split()) if page.exists() else 0
+    if words <= CHANGELOG_WORDS:
+        return []
+    return [f"{page.name}: {words} words, of at most {CHANGELOG_WORDS}; shorten older releases, and move steps to the manual"]
+
+
 def check_docs(top: str) -> list[str]:
     stale = [f"{page}: out of date; `make format` generates it again" for page in reference.outdated(Path(top))]
-    return stale + reference.broken_links(Path(top), sources(top, ".md")) + libraries.unlisted(Path(top), sources(top, ".mk"))
+    links = reference.broken_links(Path(top), sources(top, ".md"))
+    return stale + links + libraries.unlisted(Path(top), sources(top, ".mk")) + check_changelog(top)
 
 
 PARTS = {"format": check_format, "includes": check_includes, "static": check_static, "abi": check_abi,

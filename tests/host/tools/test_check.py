@@ -216,6 +216,14 @@ def test_only_new_files_are_linted(tree, part, new, exempt, text):
     assert status == 1 and new in output and exempt not in output
 
 
+def test_the_changelog_has_at_most_6000_words(tmp_path):
+    (tmp_path / "CHANGELOG.md").write_text("two words\n" * 3000)
+    assert run(tmp_path, "docs")[0] == 0
+    (tmp_path / "CHANGELOG.md").write_text("two words\n" * 3000 + "more\n")
+    status, output = run(tmp_path, "docs")
+    assert status == 1 and "CHANGELOG.md: 6001 words, of at most 6000" in output
+
+
 @pytest.mark.parametrize("source, lines", [
     ("x = a ? 1\n  : b == c ? 2 : 3;", [2]),
     ("x = a ? b ? 1 : 2 : 3;", [1]),
