@@ -131,6 +131,11 @@ void keep_enrolled_key(UINT8 *key, struct boot_info *info);
 void take_firmware(struct boot_info *info);                    /* ACPI, SMBIOS, UUID, framebuffer, entropy */
 void take_fw_cfg(struct boot_info *info, struct blob *config); /* what an emulator's runner says */
 
+/* ---- console.c ---- */
+
+/* As `console_port` of boot_info. */
+UINT16 console_find_port(void);
+
 /* ---- handover.c ---- */
 
 /* Leaves the boot services and enters the kernel. */

@@ -24,7 +24,7 @@ $(BOOT_OUT)/%.o: %.c | $(BEARSSL).stamp
 -include $(BOOT_OBJS:.o=.d)
 
 $(BUILD)/BOOTX64.EFI: $(BOOT_OBJS)
-$(BUILD)/BOOTX64.EFI $(BUILD)/boot/odd_firmware.efi:
+$(BUILD)/BOOTX64.EFI $(BUILD)/boot/odd_firmware.efi $(BUILD)/boot/server_firmware.efi:
 	@ld -nostdlib -znocombreloc --no-undefined -T $(GNU_EFI_LDS) -shared -Bsymbolic -L/usr/lib $(GNU_EFI_CRT0) $^ \
 	  -o $(BOOT_OUT)/$(@F).so -lefi -lgnuefi
 	@objcopy -j .text -j .sdata -j .data -j .dynamic -j .dynsym -j .rel -j .rela -j '.rel.*' -j '.rela.*' -j .rodata \

@@ -64,6 +64,7 @@ void handover(EFI_HANDLE image, struct boot_info *info, UINT64 entry)
     if (EFI_ERROR(status)) /* consoles may be gone already; it is still the best that can be done */
         stop_status("ExitBootServices failed", "ExitBootServices", status, "report this firmware");
     info->memory_count = memory_map_convert(map.base, map.bytes, map.stride, info->memory, BOOT_MEMORY_MAX);
+    info->unused_mib = memory_map_unused_mib(map.base, map.bytes, map.stride, info->memory, info->memory_count);
     ((switch_paging_call *)low_code)((UINT64)info, entry, stack_top, page_tables, 0);
     __builtin_unreachable();
 }

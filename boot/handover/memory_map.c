@@ -1,5 +1,6 @@
 #include "memory_map.h"
 
+#include <base/compare.h>
 #include <base/memory_ranges.h>
 
 #define PAGE       4096ull
@@ -14,8 +15,10 @@ enum {
     EFI_RUNTIME_CODE = 5,
     EFI_RUNTIME_DATA = 6,
     EFI_CONVENTIONAL = 7,
+    EFI_UNUSABLE = 8,
     EFI_ACPI_RECLAIM = 9,
-    EFI_ACPI_NVS = 10
+    EFI_ACPI_NVS = 10,
+    EFI_UNACCEPTED = 15
 };
 
 enum { EFI_WRITE_BACK = 0x8, EFI_SPECIFIC_PURPOSE = 0x40000 }; /* attributes */
@@ -85,4 +88,19 @@ uint32_t memory_map_convert(const void *descriptors, uint64_t bytes, uint64_t st
     for (uint32_t i = 0; i < count; i++)
         map[i] = all[i];
     return count;
+}
+
+uint32_t memory_map_unused_mib(const void *descriptors, uint64_t bytes, uint64_t stride, const struct boot_memory *map,
+                               uint32_t count)
+{
+    uint64_t pages = 0;
+    for (uint64_t at = 0; stride >= sizeof(struct efi_descriptor) && at + stride <= bytes; at += stride) {
+        const struct efi_descriptor *d = (const void *)((const uint8_t *)descriptors + at);
+        if (kind_of(d->type) == BOOT_MEMORY_USABLE || d->type == EFI_UNUSABLE || d->type == EFI_UNACCEPTED)
+            pages += d->pages;
+    }
+    for (uint32_t i = 0; i < count; i++)
+        if (map[i].kind == BOOT_MEMORY_USABLE)
+            pages -= smaller(pages, map[i].bytes / PAGE);
+    return (uint32_t)smaller(pages * PAGE >> 20, UINT32_MAX);
 }

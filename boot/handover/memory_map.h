@@ -8,3 +8,7 @@
  * memory of the smallest ranges first. Returns the count. */
 uint32_t memory_map_convert(const void *descriptors, uint64_t bytes, uint64_t stride, struct boot_memory *map,
                             uint32_t max);
+
+/* The RAM that the converted map does not offer: what is set aside for a special purpose, faulty, or was given up. */
+uint32_t memory_map_unused_mib(const void *descriptors, uint64_t bytes, uint64_t stride, const struct boot_memory *map,
+                               uint32_t count);

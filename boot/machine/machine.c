@@ -69,6 +69,7 @@ void take_firmware(struct boot_info *info)
 {
     info->acpi_rsdp = (uint64_t)table_named(&acpi_guid);
     info->efi_system_table = (uint64_t)ST;
+    info->console_port = console_find_port();
     take_smbios(info);
     take_framebuffer(info);
     take_random(info);

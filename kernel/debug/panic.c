@@ -112,7 +112,6 @@ static bool enter(void)
         return false;    /* a panic in the panic */
     }
     arch_stop_others();
-    panic_keep_begin();
     return true;
 }
 
@@ -135,7 +134,6 @@ static _Noreturn void tell(const struct trap_frame *frame, uint64_t bp, const ch
         say_backtrace(0, bp);
     say("last events:\n");
     trace_print(cpu_this()->index, TRACE_EVENTS_SHOWN, say);
-    panic_keep_end();
     finish();
 }
 

@@ -26,26 +26,12 @@ static uint64_t checksum(const struct kept *k)
     return h;
 }
 
-void panic_keep_begin(void)
-{
-    if (!kept)
-        return;
-    kept->magic = 0;
-    kept->length = 0;
-}
-
 void panic_keep(const char *text, size_t length)
 {
     if (!kept || kept->length + length > TEXT_MAX)
         return;
     memcpy(kept->text + kept->length, text, length);
     kept->length += length;
-}
-
-void panic_keep_end(void)
-{
-    if (!kept)
-        return;
     kept->checksum = checksum(kept);
     kept->magic = KEEP_MAGIC;
     arch_cache_flush(kept, sizeof *kept);
@@ -74,5 +60,6 @@ void panic_keep_init(uint64_t phys, uint64_t bytes)
     if (kept->magic == KEEP_MAGIC && kept->length <= TEXT_MAX && kept->checksum == checksum(kept))
         print_kept();
     kept->magic = 0;
+    kept->length = 0;
     arch_cache_flush(kept, sizeof *kept);
 }

@@ -1,6 +1,7 @@
 /* The operations for monitors. abi/include/abi/usage.h has their records. */
 #include <abi/held_locks.h>
 #include <abi/usage.h>
+#include <kernel/bundle.h>
 #include <kernel/mm.h>
 #include <kernel/topology.h>
 
@@ -109,5 +110,6 @@ err_t control_SYSTEM_CPU(struct control *c)
 err_t control_SYSTEM_TOPOLOGY(struct control *c)
 {
     pages_free_by_node(topology.free_pages);
+    topology.unused_mib = boot_info_get()->unused_mib;
     return copy_to_user(c->a, &topology, sizeof topology);
 }

@@ -18,7 +18,8 @@ build: $(BUILD)/hostile_net
 
 # For tests/system/boot/test_firmware.py: starts the loader as some firmware does.
 $(BUILD)/boot/odd_firmware.efi: $(BOOT_OUT)/tests/system/boot/firmware/odd_firmware.o $(BOOT_OUT)/boot/handover/switch_paging.o
-build: $(BUILD)/boot/odd_firmware.efi
+$(BUILD)/boot/server_firmware.efi: $(BOOT_OUT)/tests/system/boot/firmware/server_firmware.o
+build: $(BUILD)/boot/odd_firmware.efi $(BUILD)/boot/server_firmware.efi
 
 # For tests/system/age/year.py: the two programs that write an aged /data.
 AGE_TOOLS := $(BUILD)/age/history $(BUILD)/age/volume

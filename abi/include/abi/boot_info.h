@@ -46,10 +46,12 @@ struct boot_info {
     uint64_t smbios;
     uint64_t efi_system_table; /* 0: none */
     uint8_t uuid[16];          /* SMBIOS system UUID; all zero: none */
-    uint8_t has_seed, has_key, reserved[6];
-    uint8_t seed[64];  /* entropy from firmware or runner */
-    uint8_t key[32];   /* cluster key; the kernel wipes it here after taking it */
-    uint64_t door_tsc; /* TSC at the door's first instruction */
+    uint8_t has_seed, has_key;
+    uint16_t console_port; /* the I/O port of the firmware's serial console; 0: none is known */
+    uint32_t unused_mib;   /* of RAM that memory[] does not offer, although the firmware itself does not use it */
+    uint8_t seed[64];      /* entropy from firmware or runner */
+    uint8_t key[32];       /* cluster key; the kernel wipes it here after taking it */
+    uint64_t door_tsc;     /* TSC at the door's first instruction */
     struct {
         uint64_t base;
         uint32_t width, height, stride_bytes, format;

@@ -94,7 +94,7 @@ struct system_info {
     uint64_t free_bytes;
     uint64_t boot_ns; /* from the loader's or door's first instruction to the first process, as far as clocks tell */
     uint32_t cpus;    /* running */
-    uint32_t cpus_failed; /* present but did not start */
+    uint32_t cpus_failed; /* present, but they did not start or exceed the limit */
     uint32_t has_entropy;
     uint32_t dma_protected;
     uint64_t idle_ns; /* summed over CPUs */

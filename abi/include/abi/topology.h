@@ -15,7 +15,8 @@ struct cpu_mask {
 /* An APIC id holds the numbers of a CPU's thread, core and socket, from the lowest bits up. */
 struct topology {
     uint32_t cpus, numa_nodes;
-    uint32_t thread_bits, reserved;
+    uint32_t thread_bits;
+    uint32_t unused_mib; /* as in struct boot_info */
     uint32_t apic_ids[CPU_MASK_BITS];
     uint8_t numa_node_of[CPU_MASK_BITS];
     uint8_t distances[NUMA_NODES_MAX][NUMA_NODES_MAX];

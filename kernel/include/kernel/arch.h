@@ -88,7 +88,7 @@ static inline uint64_t cpu_counter(const struct cpu *cpu, uint32_t which)
 }
 struct cpu *cpu_get(uint32_t index);
 uint32_t cpu_count(void);           /* running CPUs */
-uint32_t cpu_failed_count(void);    /* present, but they did not start */
+uint32_t cpu_failed_count(void);    /* present, but not running */
 void cpu_interrupt(uint32_t index); /* make it pass through sched_check() soon */
 
 void kernel_lock(void); /* interrupts off first; nobody starves; not recursive */

@@ -273,6 +273,24 @@ static void test_only_ordinary_unreserved_memory_is_usable(void)
     CHECK(memcmp(map, expected, sizeof expected) == 0);
 }
 
+static void test_unused_memory_is_counted(void)
+{
+    enum { MIB = 1 << 20, PAGES = MIB / 4096 };
+    const struct descriptor d[] = {{7, 0, 0, 0, 8 * PAGES, WB, 0},
+                                   {0, 0, 8 * MIB, 0, 8 * PAGES, WB, 0}, /* the firmware's */
+                                   {7, 0, 16 * MIB, 0, 2 * PAGES, WB, 0},
+                                   {8, 0, 20 * MIB, 0, 4 * PAGES, WB, 0}, /* faulty */
+                                   {7, 0, 1ull << 40, 0, 65536 * PAGES, WB | SPECIFIC_PURPOSE, 0}};
+    struct boot_memory map[8];
+    CHECK_EQUAL(memory_map_unused_mib(d, 3 * sizeof *d, sizeof *d, map,
+                                      memory_map_convert(d, 3 * sizeof *d, sizeof *d, map, 8)),
+                0);
+    CHECK_EQUAL(memory_map_unused_mib(d, sizeof d, sizeof *d, map, memory_map_convert(d, sizeof d, sizeof *d, map, 8)),
+                65540);
+    CHECK_EQUAL(memory_map_unused_mib(d, sizeof d, sizeof *d, map, memory_map_convert(d, sizeof d, sizeof *d, map, 4)),
+                65542);
+}
+
 static void test_memory_map_overflow_gives_up_small_usable_ranges(void)
 {
     struct descriptor d[40];
@@ -358,6 +376,7 @@ int main(void)
     RUN(test_elf_is_placed);
     RUN(test_bad_elf_is_refused);
     RUN(test_memory_map);
+    RUN(test_unused_memory_is_counted);
     RUN(test_only_ordinary_unreserved_memory_is_usable);
     RUN(test_memory_map_overflow_gives_up_small_usable_ranges);
     RUN(test_smbios_uuid);

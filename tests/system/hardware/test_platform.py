@@ -1,6 +1,7 @@
 """Server platforms: PCI topology, several NICs, consoles, machine checks, the power button, the IOMMU, many CPUs."""
 import json
 import re
+import socket
 import struct
 import subprocess
 
@@ -27,6 +28,14 @@ def run_once(config, *arguments, program=qemu.QEMU):
                *qemu.DEBUG_EXIT, *qemu.door_arguments({"boot": "pvh", "build": machine.build()}),
                "-append", f"panic=exit;{config}", *arguments, "-serial", "stdio"]
     return subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, timeout=HANG_S).stdout.decode(errors="replace")
+
+
+def madt_with(folder, apic_ids):
+    """The arguments for a table that replaces QEMU's."""
+    table = folder / "madt"
+    cpus = b"".join(struct.pack("<BB2xIII", 9, 16, apic_id, 1, apic_id) for apic_id in apic_ids)
+    table.write_bytes(struct.pack("<II", 0xfee00000, 1) + cpus + struct.pack("<BB2xII", 1, 12, 0xfec00000, 0))
+    return ["-acpitable", f"sig=APIC,data={table}"]
 
 
 def test_a_second_root_bus_with_many_functions(node):
@@ -92,6 +101,58 @@ def test_the_shell_follows_spcr_to_com2(tmp_path):
     assert "baudrate=9600 parity='N' data=8" in trace.read_text()
 
 
+def test_a_setting_chooses_the_port_even_for_a_bad_configuration(tmp_path):
+    table = tmp_path / "spcr"
+    table.write_bytes(struct.pack("<I4BQBBIB", 0, 1, 8, 0, 1, 0x3f8, 1, 4, 0, 7).ljust(44, b"\0"))
+    ports = ["-serial", "null", "-acpitable", f"sig=SPCR,data={table}"]
+    assert "on the second port" in run_once("serial_port=com2;run=echo on the second port", *ports)
+    assert "the boot stops" in run_once("serial_port=com2;colour=blue", *ports)
+
+
+def test_an_nmi_is_logged_and_a_deferred_error_is_not_called_corrected(node):
+    """The banks outlast a reset, and the kernel reads them when it boots."""
+    cluster = node(cpu="max,vendor=AuthenticAMD")
+    cluster.wait_shell(1, HANG_S)
+    cluster.qmp(1, "inject-nmi")
+    until(cluster, 1, "log", "an NMI has arrived")
+    for bank, status in (1, "0x8000100000000000"), (2, "0x8000000000000000"):
+        cluster.qmp(1, "human-monitor-command", **{"command-line": f"mce 0 {bank} {status} 0 0 0"})
+    cluster.qmp(1, "system_reset")
+    cluster.expect(1, "machine check: deferred uncorrected error on CPU 0, bank 1", limit=HANG_S)
+    cluster.expect(1, "machine check: corrected error on CPU 0, bank 2", limit=HANG_S)
+
+
+def test_a_panic_spares_unstarted_cpus_and_is_kept_after_a_halt(node, tmp_path):
+    """The table hides two of four CPUs, so they stay in the firmware's loop."""
+    trace = tmp_path / "trace"
+    cluster = boot(node, [*madt_with(tmp_path, (0, 1)), "-d", "int", "-D", str(trace)], boot="uefi", smp="4",
+                   conf=[(0, "panic = halt")])
+    cluster.wait_shell(1, HANG_S)
+    cluster.qmp(1, "human-monitor-command", **{"command-line": "mce 0 2 0xb60000000000009f 0x5 0x1234000 0"})
+    cluster.expect(1, "halted", limit=HANG_S)
+    cluster.qmp(1, "system_reset")
+    cluster.expect(1, r"\| \*\*\* panic on cpu 0: machine check: uncorrected", limit=HANG_S)
+    assert trace.read_text().count(" v=02 ") == 1
+
+
+def test_an_amd_iommu_that_the_firmware_left_on_blocks_no_nic(node, tmp_path):
+    """Its device table lies in a DIMM that the kernel does not know, and denies all DMA on bus 0."""
+    table, registers, denies = 1 << 32, 0xfed80000, struct.pack("<Q24x", 0x203)
+    cluster = boot(node, [*devices("amd-iommu", f"pc-dimm,memdev=table,addr={table}"), "-m", "slots=1,maxmem=1G",
+                          "-object", "memory-backend-ram,id=table,size=2M", "-S",
+                          "-qtest", f"unix:{tmp_path}/qtest,server=on,wait=off", "-qtest-log", "none"], nic="e1000")
+    with socket.socket(socket.AF_UNIX) as line:
+        line.settimeout(HANG_S)
+        cluster.wait_until(lambda: line.connect_ex(f"{tmp_path}/qtest") == 0, "QEMU listens", HANG_S)
+        for command in (f"write {table} {256 * len(denies)} 0x{denies.hex() * 256}", f"writeq {registers} {table | 1}",
+                        f"writeq {registers + 0x18} 1"):
+            line.sendall(f"{command}\n".encode())
+            assert line.recv(64) == b"OK\n"
+    cluster.qmp(1, "cont")
+    cluster.wait_shell(1, HANG_S)
+    until(cluster, 1, "ifconfig", r"\d+\.\d+\.\d+\.[1-9]\d*, link up")  # by DHCP
+
+
 def test_a_machine_check_names_its_cause(node):
     cluster = node(conf=[(0, "panic = halt")])
     cluster.wait_shell(1, HANG_S)
@@ -134,11 +195,17 @@ def test_real_hardware_uses_x2apic_only_with_remapping(iommu, expected):
 @pytest.mark.parametrize("unreachable", [255, 256])
 def test_xapic_mode_leaves_out_an_id_that_it_cannot_address(tmp_path, unreachable):
     """In 8 bits, these ids mean every CPU and the boot CPU."""
-    table = tmp_path / "madt"
-    cpus = b"".join(struct.pack("<BB2xIII", 9, 16, apic_id, 1, apic_id) for apic_id in (0, unreachable, 1))
-    table.write_bytes(struct.pack("<II", 0xfee00000, 1) + cpus + struct.pack("<BB2xII", 1, 12, 0xfec00000, 0))
-    text = run_once("run=true", "-smp", "2", "-cpu", "max,-x2apic", "-acpitable", f"sig=APIC,data={table}")
+    text = run_once("run=true", "-smp", "2", "-cpu", "max,-x2apic", *madt_with(tmp_path, (0, unreachable, 1)))
     assert f"APIC id {unreachable} did not start" in text and "cpu: 2 of 3 run" in text, text
+
+
+def test_cpus_beyond_the_limit_are_named(node, tmp_path):
+    """The first 254 of the others have ids that the kernel cannot address, and the rest exceed its list."""
+    cluster = boot(node, madt_with(tmp_path, (0, 1, *range(1000, 1382))), smp="2", cpu="max,-x2apic")
+    until(cluster, 1, "status", "^WARNING +382 of 384 CPUs are not used")
+    assert json.loads(say(cluster, 1, "status --json"))["unused_cpus"] == 382
+    tested = cluster.exec(1, "hw test", limit=HANG_S)
+    assert tested.status == 1 and "382 of 384 are not used" in tested.text
 
 
 def test_real_hardware_measures_its_tsc_for_longer():

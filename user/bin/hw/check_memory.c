@@ -1,6 +1,7 @@
 /* hw test: fills half of the available memory with a pattern and with its complement, and reads both back. */
 #include "checks.h"
 
+#include <abi/topology.h>
 #include <os/log.h>
 #include <os/memory.h>
 #include <os/startup.h>
@@ -37,8 +38,18 @@ static uint64_t available_bytes(const struct system_info *system)
     return allowed < system->free_bytes ? allowed : system->free_bytes;
 }
 
+static void report_unused_memory(void)
+{
+    static struct topology topology;
+    if (os_control(os_startup_handle(STARTUP_SYSTEM), OP_SYSTEM_TOPOLOGY, (uint64_t)&topology, 0, 0, 0).err == E_OK &&
+        topology.unused_mib)
+        report("capacity", FAILED, "%u MiB of memory are not used: the firmware has set them aside",
+               (unsigned)topology.unused_mib);
+}
+
 void check_memory(const struct system_info *system)
 {
+    report_unused_memory();
     const uint64_t wanted = available_bytes(system) / 2 / MIB * MIB;
     uint64_t bytes = 0;
     void *at;

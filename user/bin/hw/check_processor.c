@@ -43,7 +43,8 @@ void check_cpus(const struct system_info *system)
 {
     bool good = system->cpus_failed == 0;
     if (!good)
-        report("cpus", FAILED, "%u did not start", (unsigned)system->cpus_failed);
+        report("cpus", FAILED, "%u of %u are not used: they did not start, or exceed the limit of %u",
+               (unsigned)system->cpus_failed, (unsigned)(system->cpus + system->cpus_failed), CPU_MASK_BITS);
     for (uint32_t cpu = 0; cpu < system->cpus; cpu++) {
         const char *fault = NULL;
         if (!move_to(cpu))

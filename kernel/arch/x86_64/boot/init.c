@@ -1,4 +1,5 @@
 /* arch's part of the boot, level by level. */
+#include <kernel/boot.h>
 #include <kernel/bundle.h>
 #include <kernel/debug.h>
 #include <kernel/init.h>
@@ -16,9 +17,22 @@
 #include "../time/clock.h"
 #include "../time/rtc.h"
 
+/* This comes first, so that the operator sees a bad line of the configuration too. */
+static void choose_serial_port(void)
+{
+    const char *setting = boot_config_peek("serial_port");
+    if (setting)
+        uart_use_ports(setting[3] == '1' ? UART_COM1_PORT : UART_COM2_PORT, 115200);
+    else if (boot_info_get()->console_port)
+        uart_use_ports(boot_info_get()->console_port, 0);
+    else if (!uart_answers(UART_COM1_PORT) && !boot_config_peek("agent"))
+        uart_use_ports(UART_COM2_PORT, 115200);
+}
+
 void arch_early_init(void)
 {
     struct machine_cpu *m = machine_this();
+    choose_serial_port();
     paging_init();
     stacks_init();
     if (!tables_prepare(m))
@@ -32,9 +46,7 @@ void arch_early_init(void)
 static void use_console_table(void)
 {
     const struct acpi_address *a = &acpi.spcr.uart;
-    if (!uart_answers(UART_COM1_PORT) && !config_get("agent"))
-        uart_use_ports(UART_COM2_PORT, 115200);
-    if (!acpi.has_spcr)
+    if (!acpi.has_spcr || config_get("serial_port"))
         return;
     if (a->space == ACPI_IO && a->address <= 0xfff8)
         uart_use_ports((uint16_t)a->address, acpi.spcr.baud);

@@ -31,10 +31,10 @@ extern char trampoline_start[], trampoline_end[], trampoline_boot_root[], trampo
 
 _Noreturn void cpu_start(uint32_t index); /* called by trampoline.S */
 
-static uint32_t failed;
 uint32_t cpu_failed_count(void)
 {
-    return failed;
+    const uint32_t listed = acpi.has_madt ? acpi.madt.cpu_count + acpi.madt.cpus_left_out : 0;
+    return listed > machine_cpu_count ? listed - machine_cpu_count : 0;
 }
 
 /* A usable page below 640 KiB; 0: none. Low memory is never in the allocator. */
@@ -134,7 +134,6 @@ static void start_one(uint64_t page, uint32_t id)
     bool online = prepared && wake(m, page);
     kernel_lock();
     if (!online) {
-        failed++;
         klog_error("cpu: the processor with APIC id %u did not start; it is left out", id);
         return;
     }
@@ -151,16 +150,10 @@ static void start_others(void)
         klog_warning("cpu: no memory below 640 KiB to start other processors from; one CPU");
     if (page)
         reset_others(self);
-    for (uint32_t i = 0; page && i < acpi.madt.cpu_count; i++) {
-        if (acpi.madt.apic_ids[i] == self)
-            continue;
-        if (machine_cpu_count == CPUS_MAX) {
-            klog_warning("cpu: more than %u processors; the rest is not used", CPUS_MAX);
-            break;
-        }
-        start_one(page, acpi.madt.apic_ids[i]);
-    }
-    klog("cpu: %u of %u run", machine_cpu_count, acpi.madt.cpu_count + acpi.madt.cpus_left_out);
+    for (uint32_t i = 0; page && i < acpi.madt.cpu_count && machine_cpu_count < CPUS_MAX; i++)
+        if (acpi.madt.apic_ids[i] != self)
+            start_one(page, acpi.madt.apic_ids[i]);
+    klog("cpu: %u of %u run", machine_cpu_count, machine_cpu_count + cpu_failed_count());
 }
 
 static void smp_init(void)

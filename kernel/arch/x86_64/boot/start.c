@@ -17,12 +17,6 @@ _Noreturn void arch_start(uint64_t info_phys, uint32_t door, uint64_t phys_base)
 
 uint64_t __stack_chk_guard __attribute__((used)); /* the compiler's stack protector reads it */
 
-static bool wants_kaslr(void)
-{
-    const char *value = boot_config_peek("kaslr");
-    return !value || strcmp(value, "off") != 0;
-}
-
 /* At the final address, on an empty stack. */
 static _Noreturn void start_moved(void)
 {
@@ -43,7 +37,8 @@ void arch_start(uint64_t info_phys, uint32_t door, uint64_t phys_base)
         boot_info_take(phys_to_virt(info_phys));
     random_early(secrets, sizeof secrets);
     __stack_chk_guard = secrets[0] & ~0xffull; /* the zero byte ends a runaway string */
-    if (wants_kaslr())
+    const char *kaslr = boot_config_peek("kaslr");
+    if (!kaslr || strcmp(kaslr, "off") != 0)
         relocate_image(secrets[1]);
     memset(secrets, 0, sizeof secrets);
     __asm__ volatile("movq $boot_stack_top, %%rsp; xorl %%ebp, %%ebp; movq %0, %%rax; call *%%rax" ::"i"(start_moved)

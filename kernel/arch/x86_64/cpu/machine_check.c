@@ -11,9 +11,10 @@
 #define STATUS_VALID       (1ull << 63)
 #define STATUS_UNCORRECTED (1ull << 61)
 #define STATUS_HAS_ADDRESS (1ull << 58)
+#define STATUS_DEFERRED    (1ull << 44) /* on Intel, a bit of the count of corrected errors */
 #define POLL_NS            300000000000ull
 
-enum { CPUID_MCE = 1 << 7, CPUID_MCA = 1 << 14 };
+enum { CPUID_MCE = 1 << 7, CPUID_MCA = 1 << 14, CPUID_INTEL = 0x756e6547 };
 enum { MSR_MCG_CAP = 0x179, MSR_MCG_CTL = 0x17b, MCG_HAS_CTL = 1 << 8 };
 enum { MSR_BANK_CTL = 0x400, MSR_BANK_STATUS = 0x401, MSR_BANK_ADDRESS = 0x402, BANKS_MAX = 32 };
 enum { TEXT_BYTES = 112, BROADCAST_WAIT_TICKS = 100000000 };
@@ -30,8 +31,11 @@ static bool describe(uint32_t bank, uint64_t wanted, char text[TEXT_BYTES])
     uint64_t status = msr_read(MSR_BANK_STATUS + 4 * bank);
     if ((status & wanted) != wanted)
         return false;
-    size_t used = kformat(text, TEXT_BYTES, "%s error on CPU %u, bank %u, status %016lx",
-                          status & STATUS_UNCORRECTED ? "uncorrected" : "corrected", cpu_this()->index, bank, status);
+    const char *kind = status & STATUS_UNCORRECTED ? "uncorrected" : "corrected";
+    if (status & STATUS_DEFERRED && cpuid(0, 0).b != CPUID_INTEL)
+        kind = "deferred uncorrected";
+    size_t used =
+        kformat(text, TEXT_BYTES, "%s error on CPU %u, bank %u, status %016lx", kind, cpu_this()->index, bank, status);
     if (status & STATUS_HAS_ADDRESS)
         kformat(text + used, TEXT_BYTES - used, ", address %lx", msr_read(MSR_BANK_ADDRESS + 4 * bank));
     return true;

@@ -2,6 +2,7 @@
  * and done without. */
 #include "acpi.h"
 
+#include <base/little_endian.h>
 #include <base/mem.h>
 #include <kernel/bundle.h>
 #include <kernel/debug.h>
@@ -14,12 +15,10 @@
 #define BIOS_AREA_END 0x100000u
 #define TABLES_MAX    256u
 
-struct acpi acpi;
+/* Translation, the command buffer, and the three logs with their interrupts. */
+#define AMD_IOMMU_ENABLES 0x3000700dull
 
-static const char *describe(err_t err)
-{
-    return err == E_NOT_SUPPORTED ? "not supported" : "damaged";
-}
+struct acpi acpi;
 
 static void seek_s5(const void *table, uint32_t length, const char signature[4])
 {
@@ -34,6 +33,16 @@ static void take_dsdt(uint64_t phys)
     if (!length)
         return;
     seek_s5(kmap_device(phys, length), length, "DSDT");
+}
+
+/* Nothing here drives AMD's IOMMUs, and one that the firmware has left on would block every device. */
+static void turn_off_amd_iommus(const uint8_t *ivrs, uint32_t length)
+{
+    enum { FIRST_BLOCK = 48, UNIT_BYTES = 24, UNIT_BASE = 8, CONTROL = 0x18 };
+    for (uint32_t at = FIRST_BLOCK; at + UNIT_BYTES <= length && get_le16(ivrs + at + 2) >= UNIT_BYTES;
+         at += get_le16(ivrs + at + 2))
+        if (ivrs[at] == 0x10 || ivrs[at] == 0x11 || ivrs[at] == 0x40) /* the three versions of a unit's block */
+            *(volatile uint64_t *)kmap_device(get_le64(ivrs + at + UNIT_BASE) + CONTROL, 8) &= ~AMD_IOMMU_ENABLES;
 }
 
 static err_t take(const char *name, const void *table, uint32_t length)
@@ -58,6 +67,8 @@ static err_t take(const char *name, const void *table, uint32_t length)
         seek_s5(table, length, "SSDT");
     if (memcmp(name, "DMAR", 4) == 0)
         acpi.dmar = table;
+    if (acpi_table_check(table, length, "IVRS") == E_OK)
+        turn_off_amd_iommus(table, length);
     if (memcmp(name, "SRAT", 4) == 0)
         acpi.srat = table;
     if (memcmp(name, "SLIT", 4) == 0)
@@ -74,8 +85,9 @@ static void visit(uint64_t phys)
     const char *header = kmap_device(phys, ACPI_HEADER_BYTES);
     uint32_t length = acpi_table_length(header);
     err_t err = length ? take(header, kmap_device(phys, length), length) : E_BAD_MESSAGE;
+    const char *fault = err == E_NOT_SUPPORTED ? "not supported" : "damaged";
     if (err)
-        klog_warning("acpi: table %.*s at %lx is %s; going on without it", 4, header, phys, describe(err));
+        klog_warning("acpi: table %.*s at %lx is %s; going on without it", 4, header, phys, fault);
 }
 
 static bool find_rsdp(struct acpi_rsdp *out)

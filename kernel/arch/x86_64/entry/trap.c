@@ -174,6 +174,9 @@ static void exception(struct trap_frame *f)
     kernel_unlock();
 }
 
+/* An NMI may come while its CPU holds the log's lock, so the next interrupt logs it. */
+static bool has_unlogged_nmi;
+
 static void interrupt(struct trap_frame *f)
 {
     cpu_this()->counters[COUNTER_INTERRUPTS]++;
@@ -189,6 +192,8 @@ static void interrupt(struct trap_frame *f)
     else
         kernel_lock();
     trace(TRACE_INTERRUPT, f->vector, f->rip);
+    if (unlikely(has_unlogged_nmi) && __atomic_exchange_n(&has_unlogged_nmi, false, __ATOMIC_RELAXED))
+        klog_error("an NMI has arrived, which may report a hardware error; see the BMC's event log");
     if (f->vector == VECTOR_TIMER)
         timer_interrupt();
     else if (f->vector == VECTOR_RESCHEDULE)
@@ -228,6 +233,7 @@ void trap_dispatch_paranoid(struct trap_frame *f)
     if (f->vector == NMI) {
         if (panic_in_progress())
             arch_halt();
+        __atomic_store_n(&has_unlogged_nmi, true, __ATOMIC_RELAXED);
         return; /* some firmware sends stray ones */
     }
     if (f->vector == DEBUG) /* user mode's, which a load of SS has delayed */

@@ -40,7 +40,6 @@ enum {
 #define ICR_NMI          (4u << 8)
 #define ICR_INIT         (5u << 8)
 #define ICR_START        (6u << 8)
-#define ICR_ALL_BUT_SELF (3u << 18)
 #define PENDING_POLLS    1000000
 
 static bool x2;
@@ -131,10 +130,6 @@ void apic_send(uint32_t id, uint32_t vector)
 {
     send(id, ICR_ASSERT | vector);
 }
-void apic_send_nmi_others(void)
-{
-    send(0, ICR_ALL_BUT_SELF | ICR_ASSERT | ICR_NMI);
-}
 void apic_send_init(uint32_t id)
 {
     send(id, ICR_ASSERT | ICR_INIT);
@@ -166,8 +161,10 @@ void cpu_interrupt(uint32_t index)
     apic_send(machine_cpus[index].apic_id, VECTOR_RESCHEDULE);
 }
 
+/* A broadcast would also reach CPUs that still run the firmware's loop, where an NMI can reset the machine. */
 void arch_stop_others(void)
 {
-    if (machine_cpu_count > 1)
-        apic_send_nmi_others();
+    for (uint32_t i = 0; i < machine_cpu_count; i++)
+        if (i != cpu_this()->index)
+            send(machine_cpus[i].apic_id, ICR_ASSERT | ICR_NMI);
 }

@@ -12,7 +12,6 @@ void apic_end(void); /* end of interrupt */
 /* Whether a message can be sent to that processor alone in the current mode. */
 bool apic_can_address(uint32_t apic_id);
 void apic_send(uint32_t apic_id, uint32_t vector);
-void apic_send_nmi_others(void);
 void apic_send_init(uint32_t apic_id);
 void apic_send_start(uint32_t apic_id, uint32_t page);
 

@@ -2,6 +2,7 @@
 #include "../shoal.h"
 
 #include <abi/process.h>
+#include <abi/topology.h>
 #include <control/storage.h>
 #include <idl/process.h>
 #include <jobs/registration.h>
@@ -56,13 +57,30 @@ static void show_cluster(const struct node_view *view)
     putchar('\n');
 }
 
+static uint64_t unused_bytes(const struct node_view *view)
+{
+    struct topology topology = {0};
+    (void)process_topology(view->server, node_view_deadline(), &topology, sizeof topology, NULL);
+    return (uint64_t)topology.unused_mib << 20;
+}
+
+static void warn_of_unused_hardware(const struct node_view *view)
+{
+    const struct system_info *info = &view->system;
+    const uint64_t bytes = unused_bytes(view);
+    if (info->cpus_failed)
+        printf("WARNING     %u of %u CPUs are not used: they did not start, or exceed the limit of %u\n",
+               info->cpus_failed, info->cpus + info->cpus_failed, CPU_MASK_BITS);
+    if (bytes)
+        printf("WARNING     %s of memory are not used: the firmware has set them aside\n", size_text(bytes));
+}
+
 static void show_machine(const struct node_view *view)
 {
     struct system_info info = view->system;
-    printf("machine     Shoal %.32s, up %s, %u CPU%s%s, %s of %s memory used\n", info.version,
+    printf("machine     Shoal %.32s, up %s, %u CPU%s, %s of %s memory used\n", info.version,
            duration_text(view->uptime_ns), info.cpus, info.cpus == 1 ? "" : "s",
-           info.cpus_failed ? " (more did not start)" : "", size_text(info.usable_bytes - info.free_bytes),
-           size_text(info.usable_bytes));
+           size_text(info.usable_bytes - info.free_bytes), size_text(info.usable_bytes));
     printf("protection  %s, %s\n", info.dma_protected ? "DMA protected" : "DMA unprotected",
            info.has_entropy ? "entropy available" : "NO ENTROPY: no links to other nodes");
     protection_show(view, NULL);
@@ -192,7 +210,9 @@ static int show_json(const struct node_view *view)
     JSON_FIELD(&j, "version", view->system.version);
     json_uint(&j, "uptime_ms", view->uptime_ns / 1000000);
     json_uint(&j, "cpus", view->system.cpus);
+    json_uint(&j, "unused_cpus", view->system.cpus_failed);
     json_uint(&j, "memory_bytes", view->system.usable_bytes);
+    json_uint(&j, "unused_memory_bytes", unused_bytes(view));
     json_uint(&j, "free_bytes", view->system.free_bytes);
     json_bool(&j, "dma_protected", view->system.dma_protected);
     json_bool(&j, "entropy", view->system.has_entropy);
@@ -220,6 +240,7 @@ int status_run(int argc, char **argv)
     show_machine(&view);
     show_cluster(&view);
     encryption_show(&view, NULL);
+    warn_of_unused_hardware(&view);
     const char *warning = control_storage_warning();
     if (warning)
         printf("WARNING     %s\n", warning);
