@@ -190,6 +190,7 @@ err_t jobs_stacks(handle_t s, uint64_t d, uint64_t job, bool all, handle_t a, ha
 err_t node_stopped(handle_t s, uint64_t d, bool *stopped, bool *leaving) { *leaving = world.nodes[s].is_leaving; return E_OK; }
 err_t process_number(handle_t s, uint64_t d, uint64_t kernel_id, uint64_t *id) { *id = kernel_id + 100; return E_OK; }
 err_t process_services(handle_t s, uint64_t d, uint32_t at, uint32_t *next, void *rows, uint32_t room, uint32_t *bytes) { *bytes = 0; return E_OK; }
+err_t process_topology(handle_t s, uint64_t d, void *topology, uint32_t room, uint32_t *bytes) { return E_OK; }
 err_t control_jobs_query(struct control *c, const struct control_job_filter *f, control_summary_visit *visit, void *context) { return E_OK; }
 err_t control_job_stop(struct control *c, struct job_row *job) { return E_OK; }
 err_t control_job_wait(struct control *c, struct job_row *job, uint64_t deadline) { return E_OK; }
