@@ -78,8 +78,9 @@ def test_a_task_is_never_restored_on_another_kind_of_cpu(sh):
 
 
 def test_a_task_that_does_not_fit_returns_and_harms_nobody(sh):
-    sh(f"run --job --name neighbour --node 2 'echo ready; {waiting('neighbour')}; echo done'")
     start_on_1(sh, "large", f"'echo ready; hog memory 130 9999 & {waiting('large')}; kill $! && echo done'")
+    sh(f"run --job --name neighbour --node 2 'echo ready; {waiting('neighbour')}; echo done'")
+    await_output(sh, "neighbour", "ready")
     sh.until(lambda: sh("job logs large") != "ready\n", "it has its memory")
     before = sh("job logs large")
     refusal = sh("job move large 2", status=1)  # by the scheduler if it has measured the task, else by node 2
