@@ -48,7 +48,7 @@ def host_suite() -> str:
 
 
 def entry_of(name: str, row: dict[str, str]) -> Entry:
-    suite, upstream = row["debian12" if host_suite() == "bookworm" else "debian13"].split()
+    suite, upstream = row["series"].split()
     choices = [Series(suite, upstream, row.get("least", "0"))]
     if "otherwise" in row:
         suite, upstream = row["otherwise"].split()

@@ -61,7 +61,7 @@ class World:
         for suite in SUITE, SECURITY, BACKPORTS, "next", "next-security":
             self.stanzas[suite] = ""
             self.publish(suite)
-        self.row = f'debian12 = "{SUITE} 1.2"\ndebian13 = "{SUITE} 1.2"\n'
+        self.row = f'series = "{SUITE} 1.2"\n'
 
     def name_suites(self, *suites):
         url = f"http://127.0.0.1:{self.server.server_port}"
@@ -134,7 +134,7 @@ def test_the_newest_revision_of_the_series_is_taken(world):
 
 def test_another_series_is_refused_unless_it_is_listed(world):
     world.upload("next", "1.4-1")
-    world.row = 'debian12 = "next 1.3"\ndebian13 = "next 1.3"\n'
+    world.row = 'series = "next 1.3"\n'
     assert "asks for demo 1.3, but the suite next has only 1.4-1" in world.fetch(status=1)
     world.row += f'otherwise = "{SUITE} 1.2"\nit_lacks = "speed"\n'
     assert "the series 1.3 is not available; 1.2 lacks speed" in world.fetch()
