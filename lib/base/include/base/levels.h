@@ -5,7 +5,10 @@
  * earlier one does; it adds some, which do nothing before the whole cluster is at that level, just as where they are
  * not known. 1: the first. 2: the cluster's key changes; votes tell what is committed. 3: see
  * docs/reference/formats.md. */
-#define TABLES_LEVEL_NOW 9u
+#define TABLES_LEVEL_NOW 10u
+
+/* The level of the previous release. Below it, a cluster only opens its disks and waits for `upgrade finalize`. */
+#define LEVEL_PREVIOUS_RELEASE 9u
 
 /* Release 0.1. */
 #define NODE_LEVEL_OLDEST  2u /* its disks do not record a level */
@@ -89,3 +92,7 @@
 #define LEVEL_WIDER_TABLES  9u /* an account that is alone gets as much of the tables as it did before shares */
 #define LEVEL_ENCRYPTION    9u /* `nodes encrypt` may convert disks, and every node reserves NODE_ADMINS_OFFER */
 #define LEVEL_PROXY_MARKS   9u /* a file server can raise the mark of another node's store */
+
+/* Release 0.9. */
+#define LEVEL_FRESH_STARTS 10u /* a task is repeated unasked only on the files that it first found */
+#define LEVEL_KEPT_RESULTS 10u /* a job's output and working directory last until somebody removes them */
