@@ -1,8 +1,6 @@
 # The network server: lwIP from the distribution's source with the port, and our own two parts.
 LWIP := $(BUILD)/lwip
 $(eval $(call THIRD_PARTY_BUILD,$(LWIP),tools/build/lwip.sh,lwip,$(call patches_of,lwip)))
-# An older checkout has another version.
-$(THIRD)/lwip/src.stamp: tools/patches/lwip/versions
 LWIP_CORE := altcp altcp_alloc altcp_tcp def dns inet_chksum init ip mem memp netif pbuf raw stats sys tcp tcp_in tcp_out \
   timeouts udp ipv4/dhcp ipv4/etharp ipv4/icmp ipv4/ip4 ipv4/ip4_addr ipv4/ip4_frag \
   $(addprefix ipv6/,ethip6 icmp6 inet6 ip6 ip6_addr ip6_frag mld6 nd6)

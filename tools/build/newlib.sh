@@ -1,4 +1,4 @@
-# newlib 3 or 4 for Shoal, as include/ and lib/libc.a. Run by tools/build/third_party.sh.
+# newlib for Shoal, as include/ and lib/libc.a. Run by tools/build/third_party.sh.
 #
 # newlib's configure writes its settings. Its makefiles are not used: they spend most of their time on starting programs and
 # on code that musl replaces.
@@ -15,7 +15,7 @@ configure() {
 
 take_headers() {
     cp -rL $source/libc/include .
-    cp -rL newlib.h _newlib_version.h $source/libc/machine/@(shared_x86|x86_64)/@(sys|machine) include
+    cp -rL newlib.h _newlib_version.h $source/libc/machine/{shared_x86/sys,x86_64/machine} include
     rm -r include/rpc
 }
 
@@ -35,10 +35,6 @@ compile_libc() {
     done
     for file in libc/x86_64/*.S; do
         $cc -c "$file" -o "${file%.S}.o"
-    done
-    # newlib 3 has these parts of the allocator in one file. user/libc/rules.mk compiles the main parts.
-    for part in calloc cfree pvalloc valloc; do
-        [ -e libc/stdlib/${part}r.c ] || $cc -DINTERNAL_NEWLIB -DDEFINE_${part^^} -c libc/stdlib/mallocr.c -o libc/stdlib/${part}r.o
     done
 }
 

@@ -18,7 +18,6 @@ $(call user_objs,user/libc/text/scan.c): USER_INCLUDE += -Iuser/lib/plain $(LEAF
 $(call user_objs,user/libc/memory/malloc.c): USER_INCLUDE += $(LEAF_FLAGS)
 build: $(USER)/libshoal.a
 
-$(THIRD)/musl/src.stamp: tools/patches/musl/versions
 $(MUSL_TREE).stamp: user/libc/musl/prepare.sh $(call patches_of,musl) $(THIRD)/musl/src.stamp
 	@$< $(THIRD)/musl/src $(MUSL_TREE)
 	@touch $@
@@ -32,12 +31,11 @@ $(USER)/libmusl.a: $(ARCHIVES)/musl/musl.a $(MUSL_WRAPPERS)
 	@llvm-objcopy --redefine-syms=$(LIBC)/wrapped.txt $< $@
 
 # newlib's allocator, which allocators/shared_heap.c includes, and two tables of messages.
-# newlib 4 has the allocator in _mallocr.c.
 NEWLIB_SOURCE := $(THIRD)/newlib/src/newlib/libc
 $(LIBC)/newlib.stamp: user/libc/rules.mk $(call patches_of,newlib) $(THIRD)/newlib/src.stamp
 	@mkdir -p $(LIBC)/newlib
-	@cp $(addprefix $(NEWLIB_SOURCE)/,stdlib/mallocr.c string/strerror.c string/strsignal.c) $(LIBC)/newlib
-	@[ ! -e $(NEWLIB_SOURCE)/stdlib/_mallocr.c ] || cp $(NEWLIB_SOURCE)/stdlib/_mallocr.c $(LIBC)/newlib/mallocr.c
+	@cp $(addprefix $(NEWLIB_SOURCE)/,string/strerror.c string/strsignal.c) $(LIBC)/newlib
+	@cp $(NEWLIB_SOURCE)/stdlib/_mallocr.c $(LIBC)/newlib/mallocr.c
 	@tools/build/apply_patches.sh newlib $(LIBC)/newlib
 	@touch $@
 

@@ -273,18 +273,11 @@ def test_the_spdx_list_has_versions_hashes_and_licences(world, monkeypatch):
 
 
 @pytest.mark.gate
-@pytest.mark.parametrize("host", ["bookworm", "trixie"])
-def test_the_patches_fit_the_listed_series(host, monkeypatch):
+def test_every_host_builds_the_same_series(monkeypatch):
     monkeypatch.chdir(TOP)
-    monkeypatch.setattr(table, "host_suite", lambda: host)
-    for name, entry in table.read().items():
-        pinned = TOP / "tools/patches" / name / "versions"
-        series = table.Series(entry.choices[0].suite, entry.choices[0].upstream)
-        assert not pinned.exists() or any(map(series.has, pinned.read_text().split())), name
-
-
-@pytest.mark.gate
-def test_no_build_on_debian_13_needs_debian_12(monkeypatch):
-    monkeypatch.chdir(TOP)
-    monkeypatch.setattr(table, "host_suite", lambda: "trixie")
-    assert {series.suite for entry in table.read().values() for series in entry.choices} <= {"trixie", "forky"}
+    tables = []
+    for host in "bookworm", "trixie":
+        monkeypatch.setattr(table, "host_suite", lambda host=host: host)
+        tables.append(table.read())
+    assert tables[0] == tables[1]
+    assert {series.suite for entry in tables[0].values() for series in entry.choices} <= {"trixie", "forky"}

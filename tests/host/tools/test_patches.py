@@ -1,4 +1,4 @@
-"""Patches to third-party source apply to every revision of a pinned version, and anything else stops the build."""
+"""Patches to third-party source apply to every revision of a series, and one that does not stops the build."""
 import subprocess
 from pathlib import Path
 
@@ -8,12 +8,11 @@ TOP = Path(__file__).resolve().parents[3]
 HEADER = "The reason.\n\n--- a/file\n+++ b/file\n"
 
 
-def apply(top, revision, source="first\nold\nlast\n", versions="1.0\n2.0\n"):
+def apply(top, revision, source="first\nold\nlast\n"):
     files = {"build/third_party/demo/version": f"demo_{revision}\n",
              "copy/file": source,
-             "tools/patches/demo/versions": versions,
              "tools/patches/demo/01-word.patch": HEADER + "@@ -1,3 +1,3 @@\n first\n-old\n+new\n last\n",
-             "tools/patches/demo/01-word@2.0.patch": HEADER + "@@ -2 +2 @@\n-new\n+newer\n"}
+             "tools/patches/demo/02-word.patch": HEADER + "@@ -2 +2 @@\n-new\n+newer\n"}
     for name, text in files.items():
         (top / name).parent.mkdir(parents=True, exist_ok=True)
         (top / name).write_text(text)
@@ -21,27 +20,16 @@ def apply(top, revision, source="first\nold\nlast\n", versions="1.0\n2.0\n"):
                           capture_output=True, text=True, check=False)
 
 
-@pytest.mark.parametrize(("revision", "word"), [("1.0", "new"), ("1.0-4+deb12u9", "new"), ("2.0-3.1~deb13u1", "newer")])
-def test_a_revision_may_move_the_lines(tmp_path, revision, word):
-    done = apply(tmp_path, revision, "fix\nfirst\nold\nlast\n")
+def test_a_revision_may_move_the_lines(tmp_path):
+    done = apply(tmp_path, "1.0-4+deb13u9", "fix\nfirst\nold\nlast\n")
     assert done.returncode == 0, done.stderr
-    assert [path.read_text() for path in (tmp_path / "copy").iterdir()] == [f"fix\nfirst\n{word}\nlast\n"]
-
-
-def test_an_unknown_version_is_named(tmp_path):
-    done = apply(tmp_path, "1.0.1-1")
-    assert done.returncode == 1 and "demo 1.0.1 is not supported" in done.stderr
+    assert [path.read_text() for path in (tmp_path / "copy").iterdir()] == ["fix\nfirst\nnewer\nlast\n"]
 
 
 @pytest.mark.parametrize("source", ["first\nother\nlast\n", "other\nold\nlast\n", "first\nnew\nlast\n"])
 def test_a_patch_that_does_not_apply_is_named(tmp_path, source):
     done = apply(tmp_path, "1.0-2", source)
     assert done.returncode == 1 and "01-word.patch does not apply to demo 1.0-2" in done.stderr
-
-
-def test_a_patch_for_no_pinned_version_is_named(tmp_path):
-    done = apply(tmp_path, "1.0-1", versions="1.0\n")
-    assert done.returncode == 1 and "01-word@2.0.patch is for a version" in done.stderr
 
 
 def test_every_patch_opens_with_its_reason():

@@ -18,7 +18,6 @@ echo '#define dgettext(domain, text) (text)' >libintl.h
 printf '%s\n' '#include <config.h>' '#include "libdwflP.h"' \
     'Dwfl_Error __libdw_gunzip(int, off_t, void *, size_t, void **, size_t *) { return DWFL_E_BADELF; }' >libdwfl/gzip.c
 
-# Some of these are only in Debian 13's version.
 sources=()
 for name in lib/{error,eu-search,next_prime} backends/x86_64_{cfi,init,symbol,unwind} \
     libebl/ebl{abicfi,{open,close}backend,debugscnp,dwarftoregno,elfclass,elfmachine,initreg,normalizepc,relocsimpletype,resolvesym,unwind} \
@@ -33,7 +32,7 @@ for name in lib/{error,eu-search,next_prime} backends/x86_64_{cfi,init,symbol,un
     libdwelf/dwelf_{dwarf_gnu_debugaltlink,elf_gnu_{build_id,debuglink}} \
     libdwfl/{derelocate,frame_unwind,gzip,image-header,open,relocate,segment} \
     libdwfl/dwfl_{addrmodule,begin,error,frame{,_pc,_regs},module{,_addrsym,_build_id,_{dwarf,eh}_cfi,_get{dwarf,elf,sym}}}; do
-    [ ! -e "$name.c" ] || sources+=("$name.c")
+    sources+=("$name.c")
 done
 tools/build/compile_many.py $CC "${quiet[@]}" -DHAVE_CONFIG_H -D_GNU_SOURCE -I. "${folders[@]/#/-I}" -- "${sources[@]}"
 
