@@ -26,7 +26,7 @@ help:
 	@echo 'make test-changed  the tests of the paths that differ from a commit  (SINCE= LIST=1 AGAIN=1)'
 	@echo 'make test-long  the other tests, by subject  (SUBJECT= LIST=1 AGAIN=1)'
 	@echo '$(SUBJECTS)' | fmt -w 100 | sed 's/^/                /'
-	@echo 'make test-release  every subject, test-upgrade, test-machines and all mutants  (SUBJECT= COUNT= LIST=1 AGAIN=1)'
+	@echo 'make test-release  the subjects that a release needs; test-rotation runs others  (SUBJECT= COUNT= LIST=1 AGAIN=1)'
 	@echo 'make check      format, lint, types, static analysis, ABI and manual; make format fixes what it can'
 	@echo 'make sim        more simulator seeds  (SEEDS= SEED=); also: sim-link sim-fs sim-undo sim-steps explore'
 	@echo 'make mutants    check that the simulator finds each mutant  (ONLY=); also: mutants-link mutants-fs mutants-undo mutants-jobs mutants-steps'

@@ -18,6 +18,16 @@ $(foreach n,1 2 3 4,$(foreach half,a b,$(eval LONG_TESTS_cpython-$(n) += pytest:
 
 SUBJECTS := $(sort $(patsubst LONG_TESTS_%,%,$(filter LONG_TESTS_%,$(.VARIABLES))))
 
+# Further subjects, which are goals of make, and the entries that stand for their tests.
+MUTANT_GOALS := mutants $(addprefix mutants-,link fs undo jobs steps)
+GOAL_TESTS_upgrade  := tests/upgrade
+GOAL_TESTS_machines := tools/shoalmachines
+$(foreach goal,$(MUTANT_GOALS),$(eval GOAL_TESTS_$(goal) := $(BUILD)/sim tests/sim tests/host/fs_server tools/check/mutants.py))
+
+# A release needs these subjects, and the others rotate. With 15 minutes for each, at most 16 fit into four hours.
+RELEASE_SUBJECTS := access backup boot cluster encryption faults images jobs moves mpi operations pxe releases slurm storage upgrade
+$(if $(word 17,$(RELEASE_SUBJECTS)),$(error RELEASE_SUBJECTS has more than 16 subjects))
+
 # PATH,...=TESTS,...: the first row with a matching path counts. Each of TESTS is one of these:
 #
 #     a subject
@@ -201,3 +211,9 @@ tests_of_paths = $(call without_repeats,$(foreach path,$(1),$(call own_tests,$(p
 match-paths:
 	@: $(foreach name,$(sort $(foreach row,$(TESTS_BY_PATH),$(call column,2,$(row)))),$(if $(call tests_named,$(name)),))
 	@: $(info $(PATH_PATTERNS))$(foreach path,$(file </dev/stdin),$(info $(path) $(call pattern_of,$(path))))
+
+# For tools/testing/source_hash.py. Prints the compiler, the table, and then each subject with its entries.
+.PHONY: describe-subjects
+describe-subjects:
+	@: $(info $(CLANG))$(info $(PATH_ROWS))$(foreach name,$(SUBJECTS) upgrade machines $(MUTANT_GOALS),\
+	  $(info $(name) $(LONG_TESTS_$(name)) $(GOAL_TESTS_$(name))))

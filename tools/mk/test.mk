@@ -83,7 +83,11 @@ TESTS_long = $(if $(UNKNOWN_SUBJECTS),$(error no subject $(UNKNOWN_SUBJECTS); th
 # A folder stands for its files.
 files_at = $(if $(wildcard $(1)/.),$(shell git ls-files -co --exclude-standard -- '$(1)'),$(patsubst $(CURDIR)/%,%,$(1:./%=%)))
 TESTS_changed = $(call tests_of_paths,$(foreach path,$(CHANGED),$(call files_at,$(path))))
-SOURCE_HASH = $(shell tools/testing/source_hash.sh)
+HASH_SOURCE := tools/testing/source_hash.py
+HASHED_long = $(CHOSEN_SUBJECTS)
+# For a recipe of test-NAME.
+SOURCE_HASH = $$($(HASH_SOURCE) $(HASHED_$(@:test-%=%)))
+HASHED_upgrade := upgrade
 RESUME = $(if $(filter 1,$(AGAIN)),,--resume)
 space := $() $()
 RUN_NAME_long = $(subst $(space),-,$(strip long $(sort $(SUBJECT))))
@@ -100,18 +104,19 @@ test-long test-changed: test-%: setup-test
 	@TEST_SOURCE=$(SOURCE_HASH) $(call run_tests,$*,$(RESUME))
 endif
 
-# make test-release [SUBJECT='NAME...'] [COUNT=N] [AGAIN=1] [LIST=1]. Under `make -n` every subject would seem to pass.
+# make test-release, make test-rotation [SUBJECT='NAME...'] [COUNT=N] [AGAIN=1] [LIST=1].
+# Under `make -n` every subject would seem to pass.
 ONLY_LISTS = $(filter 1,$(LIST))$(findstring n,$(filter-out -%,$(firstword $(MAKEFLAGS))))
-MUTANT_GOALS := mutants $(addprefix mutants-,link fs undo jobs steps)
-.PHONY: test-release newest-sources
+.PHONY: test-release test-rotation newest-sources
 # The tests must see the revisions that `make dist` will take.
 newest-sources: setup-test
 	@tools/build/fetch.sh --release --unfixed
-test-release: $(if $(ONLY_LISTS),,newest-sources)
-	@TEST_SOURCE=$(SOURCE_HASH) exec $(PYTHON) tools/testing/release_run.py --make $(MAKE) --only '$(SUBJECT)' \
-	  --hash-command tools/testing/source_hash.sh --goals '$(MUTANT_GOALS)' \
-	  --commit "$$(git describe --always --dirty)" $(if $(COUNT),--count='$(COUNT)') $(if $(RESUME),,--again) \
-	  $(if $(ONLY_LISTS),--list) $(SUBJECTS)
+test-rotation: COUNT ?= 4
+test-release test-rotation: $(if $(ONLY_LISTS),,newest-sources)
+	@exec $(PYTHON) tools/testing/release_run.py --make $(MAKE) --hash-command $(HASH_SOURCE) --passes tests/last_passes.jsonl \
+	  --needed '$(RELEASE_SUBJECTS)' --goals '$(MUTANT_GOALS)' --only '$(SUBJECT)' $(if $(filter test-rotation,$@),--rotate) \
+	  --commit "$$(git describe --always)$$(git diff --quiet HEAD -- ':!tests/last_passes.jsonl' || echo -dirty)" \
+	  $(if $(COUNT),--count='$(COUNT)') $(if $(RESUME),,--again) $(if $(ONLY_LISTS),--list)
 
 # make test-bare [DEBIAN=12]: what CI does, with the last commit, on a Debian that has only git and make. Needs root.
 DEBIAN ?= 13

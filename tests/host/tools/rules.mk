@@ -3,4 +3,4 @@ HOST_RUN_NEEDS_tools += $(addprefix $(BUILD)/,check-config BOOTX64.EFI bios-noti
 
 # `make test` runs only the tests of these files that are marked `gate`.
 LONG_TESTS_tools := $(patsubst %,pytest:tests/host/tools/test_%.py,cache check coverage fetch pxe_files release_run selection simulate \
-  subjects testrun verdict)
+  source_hash subjects testrun verdict)

@@ -39,7 +39,8 @@ def test_the_release_table_has_every_subject():
     subjects = selected("--eval=names: ; @echo $(SUBJECTS)", "names")
     rows = make("test-release").stdout.splitlines()
     mutants = ["mutants", *(f"mutants-{name}" for name in ("link", "fs", "undo", "jobs", "steps"))]
-    assert [row.split()[0] for row in rows] == ["subject", *subjects, "upgrade", "machines", *mutants, "total"]
+    assert sorted(row.split()[0] for row in rows if row) == sorted(
+        ["subject", *subjects, "upgrade", "machines", *mutants, "ROTATION", "RELEASE"])
 
 
 @pytest.mark.gate
