@@ -35,10 +35,9 @@ void mover_start(void (*what)(void), struct undo_options options)
                            .number = options.checkpoint,
                            .base = options.next,
                            .owner = user,
-                           .version = options.is_of_0_3 ? 1 : 2,
                            .has_reached_outside = options.has_reached_outside,
                            .authority = system_handle()};
-    mover.header.version = mover.version;
+    mover.header.version = options.is_of_0_3 ? 1 : CHECKPOINT_VERSION;
     if (options.is_always)
         mover.undo = SCHED_UNDO_ALWAYS;
     if (options.is_never)

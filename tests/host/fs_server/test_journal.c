@@ -7,6 +7,8 @@
 #include "sim.h"
 
 #include <abi/changes.h>
+#include <abi/journal.h>
+#include <base/crc32c.h>
 #include <idl/directory.h>
 #include <os/syscall.h>
 
@@ -241,11 +243,10 @@ static void test_a_new_directory_with_files_of_others_keeps_all(void)
     begin();
     OK(names_mkdir(data, NEVER, 0755, "/data/draft"));
     OK(put("/data/draft/own", OPEN_CREATE, "own"));
-    if (!options.is_of_0_3)
-        OK(names_rename(data, NEVER, "/data/draft", "/data/final"));
-    OK(write_file(on(3), options.is_of_0_3 ? "/draft/theirs" : "/final/theirs", 0, TEXT("theirs")));
+    OK(names_rename(data, NEVER, "/data/draft", "/data/final"));
+    OK(write_file(on(3), "/final/theirs", 0, TEXT("theirs")));
     CHECK(strstr(take_back(), "another program has put a file in /data/"));
-    check_text(options.is_of_0_3 ? "/data/draft/own" : "/data/final/own", "own");
+    check_text("/data/final/own", "own");
 }
 
 static void edit_in_place(const char *path, const char *text)
@@ -262,7 +263,7 @@ static void test_an_older_file_that_was_replaced_keeps_all(void)
     begin();
     OK(put(OLD, OPEN_APPEND, " own"));
     edit_in_place("/old", "OLD own");
-    CHECK(strstr(take_back(), options.is_of_0_3 ? "another program has changed a file" : TAKEN));
+    CHECK(strstr(take_back(), TAKEN));
 }
 
 static void test_an_older_file_that_was_renamed_keeps_all(void)
@@ -689,29 +690,102 @@ static void test_a_busy_directory_costs_no_more_records(void)
 
 /* ---- release 0.3 ---- */
 
-static void test_appends_and_new_files_below_level_5(void)
+#define JOURNAL_OF_0_3 JOURNALS "/1" JOURNAL_SUFFIX
+
+/* The file server no longer writes such journals, so the test records each change as that release did. */
+static void record_as_0_3(struct journal_record r, const char *text)
+{
+    alignas(8) char bytes[sizeof r + 32] = {0};
+    r.version = JOURNAL_VERSION;
+    r.text_bytes = *text ? (uint16_t)((strlen(text) + 8) & ~7u) : 0;
+    const size_t count = sizeof r + r.text_bytes;
+    memcpy(bytes, &r, sizeof r);
+    strcpy(bytes + sizeof r, text);
+    r.checksum = crc32c(0, bytes + sizeof r.checksum, count - sizeof r.checksum);
+    memcpy(bytes, &r, sizeof r);
+    OK(write_file(on(1), JOURNAL_OF_0_3, OPEN_APPEND, (struct slice){bytes, count}));
+}
+
+static void record_creation(const char *path)
+{
+    record_as_0_3((struct journal_record){.kind = JOURNAL_CREATED}, path + strlen("/data"));
+}
+
+/* With a `base` of 0, the task has created the file. */
+static void record_growth(const char *path, uint64_t base)
+{
+    struct array contents = {0};
+    OK(read_file(on(2), path + strlen("/data"), &contents));
+    const struct slice added = slice_from(array_slice(&contents), base);
+    record_as_0_3((struct journal_record){.kind = JOURNAL_GROWN,
+                                          .inode = attributes_of(path).inode,
+                                          .base = base,
+                                          .bytes = contents.bytes,
+                                          .crc = crc32c(0, added.at, added.bytes),
+                                          .is_new = !base},
+                  "");
+    array_free(&contents);
+}
+
+static void begin_as_0_3(void)
 {
     options.is_of_0_3 = true;
-    begin();
+    OK(put(OLD, OPEN_CREATE, "old"));
+    OK(make_directory(on(1), JOURNALS));
+    OK(write_file(on(1), JOURNAL_OF_0_3, 0, NO_BYTES));
+}
+
+static void append_as_0_3(void)
+{
     OK(put(OLD, OPEN_APPEND, " own"));
-    OK(names_mkdir(data, NEVER, 0755, "/data/out"));
-    OK(put("/data/out/draft", OPEN_CREATE, "new"));
+    record_growth(OLD, strlen("old"));
+}
+
+static void create_as_0_3(const char *path, const char *text)
+{
+    record_creation(path);
+    OK(put(path, OPEN_CREATE, text));
+    record_growth(path, 0);
+}
+
+static void mkdir_as_0_3(const char *path)
+{
+    record_creation(path);
+    OK(names_mkdir(data, NEVER, 0755, path));
+}
+
+static void test_appends_and_new_files_of_0_3(void)
+{
+    begin_as_0_3();
+    append_as_0_3();
+    mkdir_as_0_3("/data/out");
+    create_as_0_3("/data/out/draft", "new");
+    record_creation("/data/out/new");
     OK(names_rename(data, NEVER, "/data/out/draft", "/data/out/new"));
-    struct inode inode;
-    OK(path_lookup(on(2), "/old", &inode));
-    CHECK_EQUAL(inode.tenure.bytes, 0);
     CHECK_STRING(take_back(), "");
     check_text(OLD, "old");
     check_text("/data/out", NULL);
     check_text(KEPT "/old.appended", " own");
     check_text(KEPT "/out/new", "new");
+
+    caller_mark = (struct task_mark){.task = TASK, .journal = NEXT}; /* it continues with a journal of today */
+    OK(put(OLD, 0, "O"));
+    options.next += NEXT;
+    CHECK_STRING(take_back(), "");
+    check_text(OLD, "old");
+}
+
+static void test_a_task_cannot_write_under_a_journal_of_0_3(void)
+{
+    begin_as_0_3();
+    caller_mark = (struct task_mark){.task = TASK, .journal = 1};
+    EXPECT_ERROR(names_mkdir(data, NEVER, 0755, "/data/out"), E_STALE_FENCE);
 }
 
 static void test_a_path_of_0_3_proves_nothing(void)
 {
-    options.is_of_0_3 = true;
-    begin();
-    OK(names_mkdir(data, NEVER, 0755, "/data/lock"));
+    begin_as_0_3();
+    mkdir_as_0_3("/data/lock");
     OK(path_remove(on(3), "/lock", true));
     OK(make_directory(on(3), "/lock"));
     CHECK_STRING(take_back(), "its journal is of release 0.3, and cannot tell who has made /data/lock");
@@ -719,12 +793,47 @@ static void test_a_path_of_0_3_proves_nothing(void)
 
 static void test_a_copied_journal_of_0_3_is_not_used(void)
 {
-    options.is_of_0_3 = true;
-    begin();
-    OK(put(OLD, OPEN_APPEND, " own"));
-    caller_mark = (struct task_mark){0};
-    OK(names_change(data, NEVER, CHANGE_MODIFIED, 0, 0, 0, 0, NS_PER_S, "/data" JOURNALS "/1" JOURNAL_SUFFIX));
+    begin_as_0_3();
+    append_as_0_3();
+    OK(names_change(data, NEVER, CHANGE_MODIFIED, 0, 0, 0, 0, NS_PER_S, "/data" JOURNAL_OF_0_3));
     CHECK_STRING(take_back(), "it was still running when /data was backed up");
+}
+
+static void test_a_directory_of_0_3_with_files_of_others_keeps_all(void)
+{
+    begin_as_0_3();
+    mkdir_as_0_3("/data/draft");
+    create_as_0_3("/data/draft/own", "own");
+    OK(write_file(on(3), "/draft/theirs", 0, TEXT("theirs")));
+    CHECK(strstr(take_back(), "another program has put a file in /data/"));
+    check_text("/data/draft/own", "own");
+}
+
+static void test_a_replaced_file_of_0_3_keeps_all(void)
+{
+    begin_as_0_3();
+    append_as_0_3();
+    edit_in_place("/old", "OLD own");
+    CHECK(strstr(take_back(), "another program has changed a file"));
+}
+
+static void test_an_open_file_of_0_3_stays(void)
+{
+    begin_as_0_3();
+    create_as_0_3("/data/log", "own");
+    open_other("/log", OPEN_WRITE | OPEN_APPEND);
+    CHECK_STRING(take_back(), "another program has /data/log open to write or to lock");
+    check_text("/data/log", "own");
+}
+
+static void test_a_copy_of_0_3_that_does_not_fit_is_not_begun(void)
+{
+    begin_as_0_3();
+    const uint64_t bytes = append_share_of_space(60);
+    record_growth(OLD, strlen("old"));
+    CHECK(strstr(take_back(), "/data is too full: the undo needs") && undo.has_given_up);
+    CHECK_EQUAL(attributes_of(OLD).bytes, bytes);
+    check_text(KEPT, NULL);
 }
 
 int main(void)
@@ -770,13 +879,13 @@ int main(void)
     TEST(test_undo_after_a_commit_without_quorum);
     TEST(test_a_restarted_server_continues_the_journal);
     TEST(test_a_busy_directory_costs_no_more_records);
-    TEST(test_appends_and_new_files_below_level_5);
+    TEST(test_appends_and_new_files_of_0_3);
+    TEST(test_a_task_cannot_write_under_a_journal_of_0_3);
     TEST(test_a_path_of_0_3_proves_nothing);
     TEST(test_a_copied_journal_of_0_3_is_not_used);
-    options.is_of_0_3 = true;
-    TEST(test_a_new_directory_with_files_of_others_keeps_all);
-    TEST(test_an_older_file_that_was_replaced_keeps_all);
-    TEST(test_a_file_that_another_program_has_open_stays);
-    TEST(test_a_copy_that_does_not_fit_is_not_begun);
+    TEST(test_a_directory_of_0_3_with_files_of_others_keeps_all);
+    TEST(test_a_replaced_file_of_0_3_keeps_all);
+    TEST(test_an_open_file_of_0_3_stays);
+    TEST(test_a_copy_of_0_3_that_does_not_fit_is_not_begun);
     return any_failed;
 }

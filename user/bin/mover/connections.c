@@ -18,7 +18,7 @@ void connections_clear(void)
 void connections_find_queued(const struct object *socket)
 {
     struct answer a;
-    for (uint64_t place = 1; mover.version > 1 && server_save(socket->copy, SAVED_CONNECTION, place, 0, &a); place++)
+    for (uint64_t place = 1; server_save(socket->copy, SAVED_CONNECTION, place, 0, &a); place++)
         map_set(&queued, ((const struct saved_connection *)a.record)->badge, 0, true);
 }
 
@@ -47,8 +47,6 @@ static bool save_connection(const struct object *socket, uint64_t place, const s
 bool connections_save(const struct object *socket, bool listens)
 {
     struct answer a;
-    if (mover.version == 1)
-        return false;
     if (!listens)
         return server_save(socket->copy, SAVED_CONNECTION, 0, 0, &a) && save_connection(socket, 0, &a);
     bool has_all = true;

@@ -35,7 +35,7 @@ static void complete_header(void)
 {
     struct checkpoint_header *h = &mover.header;
     h->magic = CHECKPOINT_MAGIC;
-    h->version = mover.version;
+    h->version = mover.members ? CHECKPOINT_MEMBERS : CHECKPOINT_VERSION;
     h->task = mover.task;
     h->number = mover.number;
     h->body_bytes = used;

@@ -27,7 +27,7 @@ static void remove_unfinished(void)
     for (size_t i = 0; i < sizeof suffixes / sizeof *suffixes; i++)
         remove_own(suffixes[i]);
     if (!mover.has_given_journal)
-        remove_own(mover.version > 1 ? CHANGES_SUFFIX : JOURNAL_SUFFIX);
+        remove_own(CHANGES_SUFFIX);
 }
 
 void fail(enum mover_status status, const char *format, ...)
@@ -126,11 +126,8 @@ int main(int argc, char **argv)
     mover.is_exact = strchr(argv[7], 'e');
     mover.has_reached_outside = strchr(argv[7], 'w');
     mover.level = (uint32_t)strtoul(argv[7] + strcspn(argv[7], "0123456789"), NULL, 10);
-    mover.version = mover.level >= LEVEL_RECOVERY ? CHECKPOINT_VERSION : 1;
     mover.members = (uint32_t)strtoul(argv[9], NULL, 10);
     mover.allocation = (uint32_t)strtoul(argv[10], NULL, 10);
-    if (mover.members)
-        mover.version = CHECKPOINT_MEMBERS;
     if (strchr(argv[7], 'a'))
         mover.undo = SCHED_UNDO_ALWAYS;
     if (strchr(argv[7], 'n'))

@@ -24,7 +24,6 @@ struct mover {
     uint32_t owner;
     uint32_t members; /* of its job, which are saved together; 0 for a single task */
     uint32_t allocation;
-    uint32_t version; /* of the checkpoints and journals that it may write */
     enum sched_undo undo;
     bool has_reached_outside; /* since the checkpoint: it has served a client, changed a key or started work */
     const char *scratch;

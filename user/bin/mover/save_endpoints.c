@@ -240,14 +240,13 @@ static uint64_t save_socket(const struct object *o)
     if (keeps_connections && !s->listens)
         return a.next;
     if (s->has_connections && !keeps_connections && !mover.force)
-        refuse("has an open TCP connection%s; --force would reset it",
-               mover.version > 1 ? " that leads out of the task" : "");
+        refuse("has an open TCP connection that leads out of the task; --force would reset it");
     if (s->peer_badge)
         require_in_task(o, s->peer_badge, "has a Unix socket that is connected to a process outside the task");
     if (s->connected && !s->was_connection && s->family != SOCKET_UNIX)
         memset(s->local.ip, 0, sizeof s->local.ip);
     if (s->bound && !s->was_connection && !is_on_every_node(&s->local) &&
-        !(mover.version > 1 && listener_follows_node(s)))
+        !listener_follows_node(s))
         refuse("has a socket that is bound to this node's own address");
     IMAGE_ADD(RECORD_SOCKET, o->id, s);
     if (s->bound && s->family == SOCKET_UNIX)

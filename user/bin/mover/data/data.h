@@ -169,12 +169,10 @@ void kept_announce(const char *folder);
 
 /* ---- released.c: journals and checkpoints of version 1 ---- */
 
-void released_journal_create(uint64_t number, uint32_t attempt);
 /* Returns the attempt that the journal begins, or 0. */
 uint32_t released_read(const struct journal_file *journal);
 bool released_check(void);
 void released_reserve(void); /* as plan_reserve() */
 void released_carry_out(void);
-struct saved_file released_file_save(const struct data_file *file);
 /* Fails if the checkpoint is a copy, in which its inode numbers mean nothing. */
 struct data_file released_file_read(const struct saved_file *file);

@@ -79,10 +79,6 @@ void journal_create(uint64_t number, uint32_t attempt)
     if (!owns_journals())
         return;
     make_task_directory();
-    if (mover.version == 1) {
-        released_journal_create(number, attempt);
-        return;
-    }
     const struct change_begun begun = {data_volume(), attempt, mover.undo == SCHED_UNDO_NEVER};
     checkpoint_path(data_task(), number, CHANGES_SUFFIX, path);
     checkpoint_path(data_task(), number, DRAFT_SUFFIX, draft);
@@ -237,12 +233,9 @@ void undo_finish(uint64_t next)
 {
     if (!owns_journals())
         return;
-    if (mover.version > 1)
-        journal_create(next, 0);
+    journal_create(next, 0);
     carry_out(next);
-    if (mover.version == 1)
-        journal_create(next, 0);
-    else if (has_records())
+    if (has_records())
         journal_append(next, CHANGE_UNDONE, plan.first, "");
 }
 

@@ -1,4 +1,4 @@
-/* The journals and saved files of release 0.3, which a cluster also writes below LEVEL_RECOVERY.
+/* Reads the journals and saved files of release 0.3.
  *
  * Such a journal knows names only by path, and no writer. So it is taken back only where a checksum proves that the
  * bytes at a file's end are the task's. A new name counts as the task's if it leads to a new file of such bytes alone,
@@ -38,16 +38,6 @@ static bool is_original(const struct file_attributes *a)
 
 #define WRITTEN_WITHIN_NS (3600 * 1000000000ull) /* of the moment that a checkpoint shows */
 
-struct saved_file released_file_save(const struct data_file *file)
-{
-    if (file->has_locks)
-        refuse("holds a lock on a file in " STORE_MOUNT ", which needs `upgrade finalize`");
-    if (!file->attributes.links)
-        refuse("has a removed file in " STORE_MOUNT " open, which needs `upgrade finalize`");
-    return (struct saved_file){SAVED_AS_INODE, file->flags, file->user, .node = file->attributes.inode,
-                               .position = file->position};
-}
-
 static void require_original_image(void)
 {
     static bool is_known;
@@ -69,20 +59,6 @@ struct data_file released_file_read(const struct saved_file *file)
 }
 
 /* ---- journals ---- */
-
-void released_journal_create(uint64_t number, uint32_t attempt)
-{
-    char path[STORE_PATH_MAX];
-    handle_t file;
-    struct journal_record r = {.version = JOURNAL_VERSION, .kind = JOURNAL_BEGUN, .base = attempt};
-    r.checksum = crc32c(0, &r.version, sizeof r - sizeof r.checksum);
-    checkpoint_path(mover.task, number, JOURNAL_SUFFIX, path);
-    must(names_open(DATA_CALL, OPEN_WRITE | OPEN_CREATE | OPEN_TRUNCATE, 0600, path, &file, NULL, NULL),
-         "begin a journal");
-    must(data_write(file, 0, &r, attempt ? sizeof r : 0), "begin a journal");
-    must(file_sync(file, DEADLINE_NEVER), "begin a journal");
-    os_handle_close(file);
-}
 
 static const char *text_of(const struct journal_record *r)
 {
@@ -280,7 +256,7 @@ static bool is_shortened(const struct file *f)
     return !f->path && f->kept < f->bytes;
 }
 
-/* Nodes of 0.3 know no parked locks, so nothing is guarded. */
+/* Such a journal cannot name the holder of a guard, so nothing is guarded. */
 void released_reserve(void)
 {
     uint64_t bytes = 0;

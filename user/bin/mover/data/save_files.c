@@ -84,16 +84,11 @@ static void save_locks(const struct object *o)
 void data_file_save(const struct object *o)
 {
     struct data_file file;
-    const err_t err = recovery_save(o->copy, DEADLINE_NEVER, capture.final && mover.version > 1, mover.authority, &file,
+    const err_t err = recovery_save(o->copy, DEADLINE_NEVER, capture.final, mover.authority, &file,
                                     sizeof file, NULL);
     if (err == E_AGAIN)
         refuse("has lost a write or a lock in " STORE_MOUNT ", and has not learned that yet");
     must(err, "save a file that it has open in " STORE_MOUNT);
-    if (mover.version == 1) {
-        const struct saved_file older = released_file_save(&file);
-        IMAGE_ADD(RECORD_FILE, o->id, &older);
-        return;
-    }
     if (mover.stream && (file.has_locks || (file.memory && map_get(&capture.index, file.memory, 0))))
         fail(MOVER_FAILED, "it has a lock or a shared mapping in " STORE_MOUNT ", which its copy would conflict with");
     const bool is_regular = file.attributes.kind == FILE_REGULAR;

@@ -24,14 +24,12 @@ struct journaling {
 struct naming {
     struct writer writer;
     bool undoes;             /* it claims no inode */
-    const char *path, *to;   /* for journal/released.c */
     struct journal *journal; /* of this attempt; NULL: nothing is recorded */
     uint64_t link, hidden_link;
     struct array pending, recorded;
     uint64_t pending_claims, recorded_claims; /* checksums of the claims among those */
     uint32_t count;
     uint64_t kept_bytes; /* of the file that it removes */
-    bool is_relative;    /* the paths start at open directories */
 };
 
 struct naming_hooks {
@@ -48,6 +46,6 @@ struct naming_hooks {
     err_t (*remove)(struct view *view, struct naming *c, const struct slot *from, struct inode *inode, bool *is_kept);
     /* Before the attempt commits. */
     err_t (*record)(struct naming *c);
-    /* After the last attempt. `created` is 0 or the new inode. Blocks. */
-    void (*end)(struct naming *c, err_t outcome, uint64_t created);
+    /* After the last attempt. Blocks. */
+    void (*end)(struct naming *c, err_t outcome);
 };

@@ -242,11 +242,7 @@ err_t journal_contents(struct file *file, struct inode *next, bool writes, struc
     TRY(journal_enter(file->fs, writer, &j));
     if (!j)
         return E_OK;
-    err_t err;
-    if (j->state == JOURNAL_OF_0_3)
-        err = released_contents(j, file, next);
-    else
-        err = record_attempt(j, file, next, writes, attempts);
+    const err_t err = record_attempt(j, file, next, writes, attempts);
     if (j->state == JOURNAL_RECORDS)
         next->tenure = SLICE_OF(attempts->tenure);
     journal_leave(j);

@@ -67,7 +67,6 @@ static uint64_t forget_old(struct fs *fs, uint64_t task)
             continue;
         }
         *link = j->next;
-        array_free(&j->created);
         release(j);
     }
     return kept_bytes;
@@ -92,14 +91,9 @@ static err_t read_journal(struct journal *j)
 {
     struct inode inode;
     err_t err = path_lookup(j->fs, ADMIN, path_of(j->task, j->number, CHANGES_SUFFIX).text, &inode);
-    if (err == E_NO_ENTRY) {
-        j->state = JOURNAL_OF_0_3;
-        err = path_lookup(j->fs, ADMIN, path_of(j->task, j->number, JOURNAL_SUFFIX).text, &inode);
-    }
     TRY(err == E_NO_ENTRY ? E_STALE_FENCE : err);
     j->inode = inode.value->id;
-    if (j->state == JOURNAL_RECORDS)
-        err = read_state(j, &inode);
+    err = read_state(j, &inode);
     value_drop(inode.value);
     return err == E_NOT_FOUND ? E_IO : err;
 }
@@ -326,8 +320,6 @@ err_t journal_abandon(struct journal *j, const char *deed)
 {
     if (j->state == JOURNAL_ABANDONED)
         return E_OK;
-    if (j->state == JOURNAL_OF_0_3)
-        return released_abandon(j, deed);
     const err_t err = resize_journal(j->fs, j->inode, 0, as_writer);
     TRY(err == E_NO_ENTRY ? E_STALE_FENCE : err);
     j->state = JOURNAL_ABANDONED;

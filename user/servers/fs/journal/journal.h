@@ -21,14 +21,13 @@ struct journal {
     struct fs *fs;
     uint64_t task, number, inode; /* `number` may have JOURNAL_OF_JOB */
     uint32_t users;
-    enum { JOURNAL_RECORDS, JOURNAL_NEVER_UNDONE, JOURNAL_OF_0_3, JOURNAL_ABANDONED } state;
+    enum { JOURNAL_RECORDS, JOURNAL_NEVER_UNDONE, JOURNAL_ABANDONED } state;
     enum { ROLE_UNKNOWN, ROLE_ADMIN, ROLE_LIMITED } role; /* of the task */
     uint64_t removed;                 /* the inode of its directory for removed files; 0: not known yet */
     uint64_t kept_bytes, kept_before; /* the space that it takes, and that the task's previous journal does */
     uint64_t checked_at,
         allowance;        /* when free space was last looked at; how much may be written until the next look */
     uint64_t measured_at; /* of a job: the free bytes when it last measured what all members keep; 0: never */
-    struct array created; /* for released.c: inodes */
     uint64_t locked[16];  /* some inodes that it has a CHANGE_LOCKED for */
 };
 
@@ -75,10 +74,3 @@ err_t journal_contents(struct file *file, struct inode *next, bool writes, struc
 /* ---- names.c ---- */
 
 extern const struct naming_hooks journal_naming;
-
-/* ---- released.c: the same for the journals of release 0.3, which a cluster writes below LEVEL_RECOVERY ---- */
-
-err_t released_abandon(struct journal *j, const char *deed);
-err_t released_contents(struct journal *j, struct file *file, const struct inode *next);
-err_t released_name(struct journal *j, const struct inode *inode, const char *removed, const char *added);
-void released_name_ended(struct journal *j, const char *added, err_t outcome, uint64_t created);

@@ -9,16 +9,6 @@ static bool records(const struct naming *c)
     return c->journal && c->journal->state == JOURNAL_RECORDS;
 }
 
-static bool is_of_0_3(const struct naming *c)
-{
-    return c->journal && c->journal->state == JOURNAL_OF_0_3;
-}
-
-static const char *last_path(const struct naming *c)
-{
-    return c->to ? c->to : c->path;
-}
-
 /* E_CONFLICT has the request try again, now without records. An undo still needs what the journals keep. */
 static err_t abandon(struct naming *c, const char *deed)
 {
@@ -35,11 +25,6 @@ static err_t naming_begin(struct view *view, struct naming *c)
     TRY(journal_enter(view->fs, c->writer, &c->journal));
     if (!c->journal)
         return E_OK;
-    if (is_of_0_3(c) && c->is_relative) { /* such a journal records whole paths, which libc sends next */
-        journal_leave(c->journal);
-        c->journal = NULL;
-        return E_SYMLINK;
-    }
     if (!c->link) {
         c->link = fs_token(view->fs);
         c->hidden_link = fs_token(view->fs) | LINK_HIDDEN;
@@ -84,18 +69,10 @@ static void claim(struct view *view, struct naming *c, struct inode *inode, uint
     view_splice(view, &inode->tenure, inode->tenure, SLICE_OF(tenure));
 }
 
-/* Once for a request. */
-static err_t add_for_0_3(struct naming *c, const struct inode *inode, const char *added)
-{
-    if (is_of_0_3(c) && !c->count++)
-        return released_name(c->journal, inode, c->path, added);
-    return E_OK;
-}
-
 static err_t naming_create(struct naming *c, const struct slot *to, struct inode *inode, struct tenure *storage)
 {
     if (!records(c))
-        return add_for_0_3(c, NULL, c->path);
+        return E_OK;
     *storage = (struct tenure){c->journal->inode, c->link, 0, true};
     inode->tenure = SLICE_OF(*storage);
     add_name(c, inode, NULL, to, c->link);
@@ -117,11 +94,8 @@ static err_t naming_create_unnamed(struct fs *fs, struct writer writer, struct i
 
 static err_t naming_link(struct view *view, struct naming *c, const struct slot *to, struct inode *inode)
 {
-    if (!records(c)) {
-        if (is_of_0_3(c))
-            return released_abandon(c->journal, "made a hard link");
+    if (!records(c))
         return E_OK;
-    }
     if (inode_is_removed(inode) && inode_tenure(inode).is_new) /* no record has that token */
         inode->tenure = NO_BYTES;
     claim(view, c, inode, c->link);
@@ -133,7 +107,7 @@ static err_t naming_rename(struct view *view, struct naming *c, const struct slo
                            struct inode *inode)
 {
     if (!records(c))
-        return add_for_0_3(c, inode, to->entry ? NULL : c->to);
+        return E_OK;
     claim(view, c, inode, c->link);
     add_name(c, inode, from, to, c->link);
     return E_OK;
@@ -166,8 +140,6 @@ static err_t naming_remove(struct view *view, struct naming *c, const struct slo
 {
     const struct tenure tenure = inode_tenure(inode);
     *is_kept = false;
-    if (is_of_0_3(c))
-        return released_name(c->journal, inode, last_path(c), NULL);
     if (!records(c))
         return E_OK;
     *is_kept = !tenure.is_new || tenure.journal != c->journal->inode;
@@ -215,10 +187,8 @@ static err_t naming_record(struct naming *c)
 }
 
 /* After E_IO or E_FULL the change may still take effect. */
-static void naming_end(struct naming *c, err_t outcome, uint64_t created)
+static void naming_end(struct naming *c, err_t outcome)
 {
-    if (is_of_0_3(c))
-        released_name_ended(c->journal, last_path(c), outcome, created);
     if (records(c) && !outcome)
         c->journal->kept_bytes += c->kept_bytes;
     if (records(c) && c->recorded.bytes && outcome && outcome != E_IO && outcome != E_FULL) {

@@ -384,15 +384,14 @@ static err_t run_observed(struct fs *fs, err_t (*step)(struct view *, void *), s
 
 static err_t run(struct fs *fs, err_t (*step)(struct view *, void *), struct path_request *r, struct inode *inode)
 {
-    r->change = (struct naming){r->caller->writer, r->move != NULL, .path = r->path, .to = r->to};
-    r->change.is_relative = !r->move && (r->caller->start != VFS_ROOT || r->caller->to_start != VFS_ROOT);
+    r->change = (struct naming){r->caller->writer, .undoes = r->move != NULL};
     err_t err;
     if (fs->observer && !r->move)
         err = run_observed(fs, step, r);
     else
         err = view_run_for(fs, r->caller->reply, step, r);
     array_free(&r->ancestors);
-    fs->naming->end(&r->change, err, !err && r->is_new ? r->found->id : 0);
+    fs->naming->end(&r->change, err);
     if (r->found && inode)
         inode_decode(r->found, inode);
     else
