@@ -1,7 +1,5 @@
 # Programs that test from inside: tests/guest/NAME.c or tests/guest/NAME/*.c is bin/NAME of the test image.
 include $(wildcard tests/guest/*/rules.mk)
-# old_source.c sees the headers as the SDK's users do.
-PROGRAM_FLAGS_old_source := -UIDL_WITHOUT_CODECS
 
 $(foreach file,$(wildcard tests/guest/*.c),$(eval $(call FOUND_PROGRAM,$(basename $(notdir $(file))),$(file),-Iuser/sdk/include,$(USER)/libcluster.a)))
 $(foreach name,$(filter-out kernel,$(call folders_with_c,tests/guest)),\

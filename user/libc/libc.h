@@ -45,7 +45,6 @@ struct open_file {
     bool owes_error;          /* a call has returned a count in place of `write_error` */
     err_t write_error;        /* of its last write, if it is a regular file */
     bool short_input;         /* a socket whose last message would have fitted inline */
-    bool lacks_rings;         /* a socket whose server rejects SOCKET_MAY_SHARE */
     bool is_large;            /* see direct_read_credit */
     uint32_t read_in_a_row;   /* bytes since anything else was done with it */
     int32_t direct_credit;    /* see direct_read_credit */

@@ -3,7 +3,7 @@
     .globl _start
     .type _start, @function
 _start:
-    andq $-16, %rsp /* first: pids.c knows the programs of release 0.6 and earlier by the opposite order */
+    andq $-16, %rsp /* first: stamp.c knows the programs of release 0.6 and earlier by the opposite order */
     xorl %ebp, %ebp
     call os_start
     ud2

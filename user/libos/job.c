@@ -69,18 +69,6 @@ err_t os_scheduler_connect(handle_t cluster, enum job_intent intent, uint64_t de
     return E_NOT_DELIVERED;
 }
 
-/* A scheduler of release 0.2 knows neither health nor rotation. */
-static err_t nodes_of_row(handle_t scheduler, const char *name, uint64_t deadline, uint32_t nodes_out[NODES_MAX],
-                          uint32_t *count_out)
-{
-    struct job_row job;
-    uint32_t bytes;
-    err_t err = scheduler_find(scheduler, deadline, 0, name, &job, sizeof job, &bytes);
-    for (*count_out = 0; !err && job.nodes; job.nodes &= job.nodes - 1)
-        nodes_out[(*count_out)++] = (uint32_t)__builtin_ctzll(job.nodes) + 1;
-    return err;
-}
-
 static err_t find_nodes(handle_t cluster, const char *name, uint64_t deadline, uint32_t nodes_out[NODES_MAX],
                         uint32_t *count_out)
 {
@@ -95,11 +83,7 @@ static err_t find_nodes(handle_t cluster, const char *name, uint64_t deadline, u
     if (err)
         return err;
     err = scheduler_resolve_any(scheduler, deadline, name, nodes_out, NODES_MAX * sizeof nodes_out[0], &bytes);
-    if (err == E_BAD_SYSCALL) /* release 0.6 or earlier */
-        err = scheduler_resolve(scheduler, deadline, name, nodes_out, NODES_MAX * sizeof nodes_out[0], &bytes);
     *count_out = err ? 0 : bytes / (uint32_t)sizeof nodes_out[0];
-    if (err == E_BAD_SYSCALL)
-        err = nodes_of_row(scheduler, name, deadline, nodes_out, count_out);
     os_handle_close(scheduler);
     return err == E_TOO_LONG ? E_NOT_FOUND : err;
 }

@@ -3,7 +3,7 @@
 #include <abi/paging.h>
 #include <base/elf.h>
 #include <os/load.h>
-#include <os/pids.h>
+#include <os/stamp.h>
 #include <os/startup.h>
 #include <os/syscall.h>
 
@@ -90,19 +90,6 @@ static uint32_t printable_name(const char *from, char name[NAME_BYTES])
     return length;
 }
 
-static bool takes_plain_id(const struct load *load, const struct elf_plan *plan)
-{
-    if (PROCESS_ID_NODE(load->process_id) <= NODES_MAX)
-        return false;
-    for (const struct elf_segment *s = plan->segments; s < plan->segments + plan->count; s++) {
-        const uint64_t skipped = plan->entry - s->address;
-        if (skipped < s->file_bytes)
-            return os_code_takes_plain_id((const uint8_t *)load->image + s->file_offset + skipped,
-                                          s->file_bytes - skipped);
-    }
-    return false;
-}
-
 err_t os_load_image(const struct load *load, struct loaded *loaded_out, const char **why_out)
 {
     struct elf_plan plan;
@@ -110,10 +97,12 @@ err_t os_load_image(const struct load *load, struct loaded *loaded_out, const ch
     err_t err = elf_plan(load->image, load->image_bytes, &plan, why_out);
     if (err != E_OK)
         return err;
-    *loaded_out = (struct loaded){.entry = plan.entry,
-                                  .stack_high = STACK_HIGH,
-                                  .ipc_buffer = IPC_VA,
-                                  .takes_plain_id = takes_plain_id(load, &plan)};
+    const char *refusal = os_stamp_refusal(load->image, load->image_bytes);
+    if (refusal && why_out)
+        *why_out = refusal;
+    if (refusal)
+        return E_BAD_IMAGE;
+    *loaded_out = (struct loaded){.entry = plan.entry, .stack_high = STACK_HIGH, .ipc_buffer = IPC_VA};
     err = os_create(load->budget, OBJECT_PROCESS, (uint64_t)name, printable_name(load->name, name), load->priority,
                     &loaded_out->process);
     if (err != E_OK)
@@ -176,7 +165,7 @@ err_t os_load_startup(const struct load *load, const struct loaded *loaded)
                         .envv_offset = sizeof s + load->arguments_bytes,
                         .cwd_offset = sizeof s + load->arguments_bytes + load->environment_bytes,
                         .fd_mask = load->fd_mask,
-                        .process_id = loaded->takes_plain_id ? pid_process(PID_OF(load->process_id)) : load->process_id,
+                        .process_id = load->process_id,
                         .tty_flags = load->tty_flags,
                         .level = load->level};
     uint64_t strings_end = s.cwd_offset + __builtin_strlen(directory) + 1, inherited_at = (strings_end + 7) & ~7ull;

@@ -13,7 +13,7 @@ PHDRS
 SECTIONS
 {
     . = DEFINED(program_start) ? program_start : 0x400000;
-    .text : ALIGN(4096) { *(.text.start) *(.text .text.*) } :text
+    .text : ALIGN(4096) { KEEP(*(.stamp)) *(.text.start) *(.text .text.*) } :text
     . = ALIGN(4096);
     .rodata : ALIGN(4096) { *(.rodata .rodata.*) *(.eh_frame*) } :constants
     .init_array : {

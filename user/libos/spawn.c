@@ -141,8 +141,6 @@ static err_t send_tree(const struct spawn *s, const struct launch_plan *plan, co
     if (!required && !plan->group)
         return E_OK;
     err_t err = control_tree(control, s->deadline, plan->tree_flags, plan->cpu_millis, plan->group, plan->session);
-    if (err == E_BAD_SYSCALL && !required) /* a node that runs an older release */
-        return E_OK;
     return !err && (plan->tree_flags & TREE_RENEWED) ? renewal_add(PROCESS_ID_NODE(spawned->process_id), control) : err;
 }
 
@@ -201,7 +199,7 @@ static uint32_t pack_handles(const struct spawn *s, struct launch_plan *plan, ha
     return given;
 }
 
-/* Usually one round trip. E_BAD_SYSCALL: nothing was done, because the request does not fit or the server is older. */
+/* Usually one round trip. E_BAD_SYSCALL: nothing was done, because the request does not fit. */
 static err_t spawn_at_once(const struct spawn *s, struct launch_plan plan, struct spawned *spawned)
 {
     char strings[PROCESS_LAUNCH_STRINGS_MAX], *directory[] = {s->directory ? (char *)s->directory : "/", NULL};
@@ -255,7 +253,7 @@ err_t os_spawn_find_again(struct spawned *spawned, uint64_t deadline)
         err = E_NOT_FOUND;
         if (has_spawned)
             err = process_find(service, deadline, spawned->process_id | SPAWN_FIND_OWN, &control);
-        if (err == E_NOT_FOUND) /* also from a server of release 0.7 */
+        if (err == E_NOT_FOUND)
             err = process_find(service, deadline, spawned->process_id, &control);
         has_restarted = err && !os_endpoint_is_alive(service);
         os_handle_close(service);

@@ -1,12 +1,17 @@
 /* From the first instruction to os_main. */
 #include <abi/address_space.h>
 #include <abi/paging.h>
+#include <abi/version.h>
 #include <os/log.h>
 #include <os/own_maps.h>
+#include <os/stamp.h>
 #include <os/startup.h>
 #include <os/syscall.h>
 
 #include "private.h"
+
+__attribute__((section(".stamp"), used)) static const struct program_stamp stamp = {
+    STAMP_MAGIC, SHOAL_ABI_VERSION, "built for Shoal " SHOAL_RELEASE_TEXT "; rebuild it"};
 
 static const struct startup *the_startup;
 

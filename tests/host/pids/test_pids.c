@@ -125,18 +125,6 @@ static void a_startup_block_names_the_node(void)
     CHECK(os_pid_for_startup(30625000) == PROCESS_ID(3, 625000));
 }
 
-static void release_0_1_gets_the_plain_id(void)
-{
-    static const uint8_t released[] = {0x31, 0xed, 0x48, 0x83, 0xe4, 0xf0,                          /* the entry */
-                                       0x49, 0x81, 0xff, 0x80, 0x96, 0x98, 0x00,                    /* cmp $10000000 */
-                                       0x69, 0x98, 0xa4, 0,    0,    0,    0x80, 0x96, 0x98, 0x00}, /* getpid of 0.2 */
-        present[] = {0x48, 0x83, 0xe4, 0xf0, 0x31, 0xed};
-    CHECK(!os_code_takes_plain_id(released, sizeof released));
-    for (uint64_t bytes = 2; bytes < sizeof released; bytes++)
-        CHECK(os_code_takes_plain_id(released, bytes));
-    CHECK(!os_code_takes_plain_id(present, sizeof present));
-}
-
 static void serials_wrap_around_those_in_use(void)
 {
     server_state.children[0] = (struct child){.state = CHILD_RUNNING,
@@ -185,7 +173,6 @@ int main(void)
     }
     a_moved_task_keeps_a_large_serial();
     a_startup_block_names_the_node();
-    release_0_1_gets_the_plain_id();
     a_slice_without_a_member_belongs_to_its_block();
     serials_wrap_around_those_in_use();
     a_restarted_server_begins_elsewhere();

@@ -33,7 +33,7 @@ def test_every_declared_function_links(tmp_path):
     tree = compile_with_sdk("-fsyntax-only", "-fno-builtin", "-Xclang", "-ast-dump", "-fno-color-diagnostics", "-xc", "-",
                             source=includes)
     names = sorted(set(FUNCTION.findall(tree)))
-    assert len(names) > 1400 and {"printf", "iconv", "thrd_create", "cacoshl"} <= set(names)
+    assert len(names) > 1250 and {"printf", "iconv", "thrd_create", "cacoshl"} <= set(names)
     (tmp_path / "all.c").write_text(
         includes + "".join(f"#undef {name}\n" for name in names) +
         f"void *volatile all[] = {{{', '.join(names)}}};\nint main(int count, char **words) {{ return !all[count]; }}\n")
@@ -48,11 +48,7 @@ def test_results_are_those_of_glibc_and_programs_can_replace_parts(tmp_path, nod
     built = ["own_malloc", "clock_step", "full_queue"]
     for name in built:
         compile_with_sdk("-Werror", SOURCES / f"{name}.c", "-o", tmp_path / name)
-    # newlib's headers alone are what an object file of an earlier SDK was compiled with.
-    subprocess.run(["clang", "--target=x86_64-unknown-none-elf", "-nostdlibinc", "-O2", "-isystem", SDK / "libc/newlib",
-                    "-isystem", SDK / "libc/base", "-c", SOURCES / "old_object.c", "-o", tmp_path / "old.o"], check=True)
-    compile_with_sdk(tmp_path / "old.o", "-o", tmp_path / "old_object")
-    programs = [tmp_path / name for name in ("expected", "old_object", *built)]
+    programs = [tmp_path / name for name in ("expected", *built)]
     cluster = node(build=image_with(tmp_path, programs))
     cluster.wait_shell(1, HANG_S)
 
@@ -62,8 +58,6 @@ def test_results_are_those_of_glibc_and_programs_can_replace_parts(tmp_path, nod
         return result.text
 
     assert say("own_malloc") == "every block was the program's own\n"
-    assert say("old_source") == "works 0.2\n"
-    assert say("printf 'ab' | TZ=Europe/Berlin old_object") == "ab, end 1, error 0, 11:46 +0200 CEST, intact\n"
     assert say("TZ=Asia/Kathmandu date -d @0 '+%k:%M %Z'") == " 5:30 +0530\n"
     assert say("full_queue") == "1024 of 1024 queued, 1500 of 1500 timers\n"
     printed = say("""awk 'BEGIN { printf "%d|%14i|%x|%d", 3e9, -1720000000000, 2^40, -1.5 }'""")

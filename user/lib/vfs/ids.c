@@ -54,12 +54,6 @@ static bool is_volume(const struct file_ids *ids, const struct file_attributes *
            (file->inode == ids->volumes[0] || file->inode == ids->volumes[1]);
 }
 
-/* A program of release 0.5 creates a file as root's with the sticky bit, and then gives it to its user. */
-static bool awaits_owner(const struct file_attributes *file)
-{
-    return (file->mode & (STICKY | MAY_WRITE)) == STICKY;
-}
-
 static bool has_all_rules(const struct file_ids *ids)
 {
     return ids->flags & FILE_IDS_RESTRICTED && ids->role == OWNER_ADMIN;
@@ -70,7 +64,7 @@ static bool is_foreign(const struct file_ids *ids, const struct file_attributes 
 {
     if (!has_all_rules(ids) || is_own(ids, file) || file->kind == FILE_ENDPOINT || file->kind == FILE_TERMINAL)
         return false;
-    return file->user || !(awaits_owner(file) || may_have_lost_owner(file) || is_volume(ids, file));
+    return file->user || !(may_have_lost_owner(file) || is_volume(ids, file));
 }
 
 static bool lacks_ownership(const struct file_ids *ids, const struct file_attributes *file)

@@ -6,8 +6,8 @@ VFS_SERVE := user/lib/vfs/serve.c user/lib/vfs/serve_ids.c $(VFS_EVENTS)
 VFS_SOURCES := $(VFS_RULES) $(VFS_SERVE)
 VFS_INCLUDE := -Iuser/lib/vfs/include -Iuser/lib/layout/include
 
-# The checks of <os/owners.h> are part of the SDK's libos.a.
-VFS_IN_LIBOS := $(call user_objs,$(VFS_RULES) user/lib/vfs/owners.c user/lib/vfs/membership.c)
+# The rules are part of libos.a.
+VFS_IN_LIBOS := $(call user_objs,$(VFS_RULES) user/lib/vfs/membership.c)
 $(VFS_IN_LIBOS): USER_INCLUDE := $(WHOLE) $(VFS_INCLUDE) $(USER_INCLUDE_OS)
 $(VFS_IN_LIBOS): $(FLAGS) | $(IDL_STAMP)
 $(USER)/libos.a: $(VFS_IN_LIBOS)

@@ -5,7 +5,6 @@
 #include <_ansi.h>
 #include <stdarg.h>
 #include <stddef.h>
-#include <sys/_reentrant.h>
 #include <sys/cdefs.h>
 #include <sys/reent.h>
 #include <sys/types.h>
@@ -145,38 +144,6 @@ int fgetc_unlocked(FILE *);
 int fputc_unlocked(int, FILE *);
 size_t fread_unlocked(void *__restrict, size_t, size_t, FILE *__restrict);
 size_t fwrite_unlocked(const void *__restrict, size_t, size_t, FILE *__restrict);
-
-FILE *funopen(const void *, int (*)(void *, char *, int), int (*)(void *, const char *, int),
-              fpos_t (*)(void *, fpos_t, int), int (*)(void *));
-#define fropen(cookie, read)    funopen(cookie, read, 0, 0, 0)
-#define fwopen(cookie, write)   funopen(cookie, 0, write, 0, 0)
-#define fast_putc(byte, stream) putc_unlocked(byte, stream)
-
-/* Print into the buffer if its *length bytes suffice, and else into a new one. *length becomes that of the text. */
-char *asnprintf(char *__restrict, size_t *__restrict, const char *__restrict, ...) __printflike(3, 4);
-char *vasnprintf(char *, size_t *, const char *, va_list) __printflike(3, 0);
-
-/* newlib's variants without floating point are the full functions here. */
-int iprintf(const char *, ...) __printflike(1, 2);
-int fiprintf(FILE *, const char *, ...) __printflike(2, 3);
-int siprintf(char *, const char *, ...) __printflike(2, 3);
-int sniprintf(char *, size_t, const char *, ...) __printflike(3, 4);
-int asiprintf(char **, const char *, ...) __printflike(2, 3);
-char *asniprintf(char *, size_t *, const char *, ...) __printflike(3, 4);
-int diprintf(int, const char *, ...) __printflike(2, 3);
-int viprintf(const char *, va_list) __printflike(1, 0);
-int vfiprintf(FILE *, const char *, va_list) __printflike(2, 0);
-int vsiprintf(char *, const char *, va_list) __printflike(2, 0);
-int vsniprintf(char *, size_t, const char *, va_list) __printflike(3, 0);
-int vasiprintf(char **, const char *, va_list) __printflike(2, 0);
-char *vasniprintf(char *, size_t *, const char *, va_list) __printflike(3, 0);
-int vdiprintf(int, const char *, va_list) __printflike(2, 0);
-int iscanf(const char *, ...) __scanflike(1, 2);
-int fiscanf(FILE *, const char *, ...) __scanflike(2, 3);
-int siscanf(const char *, const char *, ...) __scanflike(2, 3);
-int viscanf(const char *, va_list) __scanflike(1, 0);
-int vfiscanf(FILE *, const char *, va_list) __scanflike(2, 0);
-int vsiscanf(const char *, const char *, va_list) __scanflike(2, 0);
 #endif
 
 #if __GNU_VISIBLE
@@ -197,15 +164,6 @@ typedef struct {
     cookie_close_function_t *close;
 } cookie_io_functions_t;
 FILE *fopencookie(void *, const char *, cookie_io_functions_t);
-__GNU_STDIO_R(__DECLARE_CALL_R)
 #endif
-
-/* Other names that newlib's header had. */
-__STDIO_R(__DECLARE_CALL_R, __DECLARE_FORMAT_R)
-ssize_t __getline(char **, size_t *, FILE *);
-ssize_t __getdelim(char **, size_t *, int, FILE *);
-#define _stdin_r(state)  stdin
-#define _stdout_r(state) stdout
-#define _stderr_r(state) stderr
 
 #endif

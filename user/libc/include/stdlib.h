@@ -20,6 +20,3 @@ char *gcvt(double, int, char *);
 int __thread_mb_cur_max(void);
 #undef MB_CUR_MAX
 #define MB_CUR_MAX __thread_mb_cur_max()
-
-#include <sys/_reentrant.h>
-__STDLIB_R(__DECLARE_CALL_R)

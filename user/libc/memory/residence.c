@@ -1,4 +1,4 @@
-/* Which pages are in memory. The kernel of release 0.5, to which a task may move, cannot say. */
+/* Which pages are in memory. */
 #include <shoal/page_counts.h>
 #include <string.h>
 
@@ -17,10 +17,6 @@ int mincore(void *start, size_t bytes, unsigned char *resident)
         return -1;
     for (uint64_t at = (uint64_t)start, end = at + pages_up(bytes); at < end;) {
         const struct sys_result run = describe(at, end, states);
-        if (run.err == E_BAD_SYSCALL) { /* the answer of that release */
-            memset(resident, 1, (end - at) / PAGE_BYTES);
-            return 0;
-        }
         if (run.err)
             return libc_fail(ENOMEM);
         for (uint64_t i = 0; i < run.value; i++)
@@ -46,7 +42,7 @@ static void count_run(uint64_t at, uint64_t pages, const uint8_t *states, struct
     }
 }
 
-bool shoal_count_pages(uint64_t start, uint64_t end, struct shoal_page_counts *counts_out)
+void shoal_count_pages(uint64_t start, uint64_t end, struct shoal_page_counts *counts_out)
 {
     uint8_t states[RESIDENCE_PAGES] = {0};
     struct sys_result run = {0};
@@ -57,5 +53,4 @@ bool shoal_count_pages(uint64_t start, uint64_t end, struct shoal_page_counts *c
             break;
         count_run(at, run.value, states, counts_out);
     }
-    return run.err != E_BAD_SYSCALL;
 }

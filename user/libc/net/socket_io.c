@@ -25,7 +25,7 @@ struct transfer {
     size_t done, total;
     uint32_t flags, parcel;
     struct socket_address address;
-    uint32_t sign_flag; /* SOCKET_MAY_SIGN, unless the server is too old or the call has no use for credentials */
+    uint32_t sign_flag; /* SOCKET_MAY_SIGN, unless the call has no use for credentials */
     bool is_signed;
     struct socket_sender sender;
 };
@@ -72,31 +72,17 @@ static ssize_t result_of(size_t done, int error)
     return -1;
 }
 
-/* A server of an older release rejects SOCKET_MAY_SIGN. */
-static err_t ask_server(struct transfer *t, err_t (*by_message)(struct transfer *, uint32_t *), uint32_t *count_out)
-{
-    const err_t err = by_message(t, count_out);
-    if (err != E_INVALID || !t->sign_flag)
-        return err;
-    t->sign_flag = 0;
-    return by_message(t, count_out);
-}
-
 /* Tries `by_message` only when there is no ring for this call. */
 static err_t move_once(struct transfer *t, bool writes, err_t (*by_message)(struct transfer *, uint32_t *),
                        uint32_t *count_out)
 {
-    if (t->flags & ~(uint32_t)SOCKET_NO_WAIT || t->parcel || t->address.family || !t->total || t->file->lacks_rings)
-        return ask_server(t, by_message, count_out);
+    if (t->flags & ~(uint32_t)SOCKET_NO_WAIT || t->parcel || t->address.family || !t->total)
+        return by_message(t, count_out);
     err_t err = E_BUSY;
     if (!t->file->ends[writes].ring) {
         t->flags |= SOCKET_MAY_SHARE;
-        err = ask_server(t, by_message, count_out);
+        err = by_message(t, count_out);
         t->flags &= ~(uint32_t)SOCKET_MAY_SHARE;
-    }
-    if (err == E_INVALID) { /* the server is of an older release */
-        t->file->lacks_rings = true;
-        return by_message(t, count_out);
     }
     if (err != E_BUSY)
         return err;
@@ -105,7 +91,7 @@ static err_t move_once(struct transfer *t, bool writes, err_t (*by_message)(stru
     err = socket_end_move(t->file, writes, &rest, count_out);
     if (err != E_GONE)
         return err;
-    return ask_server(t, by_message, count_out);
+    return by_message(t, count_out);
 }
 
 static uint32_t send_flags(const struct transfer *t, uint32_t bytes)

@@ -139,14 +139,10 @@ struct sending {
     uint32_t extension;
 };
 
-/* A node of release 0.7 carries no extension. */
 static err_t ask_server(handle_t server, uint64_t deadline, const struct sending *s)
 {
-    err_t err = E_BAD_SYSCALL;
     if (s->extension)
-        err = process_signal_extended(server, deadline, s->which, s->number, s->detail, s->extension);
-    if (err != E_BAD_SYSCALL)
-        return err;
+        return process_signal_extended(server, deadline, s->which, s->number, s->detail, s->extension);
     return process_signal(server, deadline, s->which, s->number, s->detail);
 }
 

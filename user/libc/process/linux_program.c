@@ -1,8 +1,6 @@
 /* Linux programs in exec and posix_spawn: they start as the runtime (user/linux), which then loads them. */
 #include <fcntl.h>
 #include <idl/file.h>
-#include <idl/process.h>
-#include <os/own_maps.h>
 #include <shoal/fd.h>
 #include <shoal/runtime.h>
 #include <string.h>
@@ -68,14 +66,8 @@ err_t linux_program_check_image(const void *image, uint64_t bytes)
 
 err_t linux_runtime_open(struct load *load)
 {
-    uint64_t at = 0;
-    err_t err = process_image(libc_process_server(), DEADLINE_NEVER, RUNTIME_PATH, &load->memory_offset,
-                              &load->image_bytes, &load->memory);
-    if (!err)
-        err = os_map_own(load->memory, load->memory_offset, pages_up(load->image_bytes), VM_READ, &at);
-    load->image = (const void *)at;
     load->stack_bytes = LOAD_STACK_BYTES; /* the program gets a stack of its own */
-    return err == E_NO_ENTRY ? E_BAD_IMAGE : err;
+    return program_open_helper(load, RUNTIME_PATH);
 }
 
 int shoal_linux_program(int fd, struct elf_linux *out)

@@ -149,6 +149,8 @@ void program_free(struct program *p);
 int program_errno(err_t err);
 /* Tries each directory of PATH until `attempt` returns something other than "not here". Both return an errno value. */
 int program_search(const char *name, int (*attempt)(const char *path, void *context), void *context);
+/* Makes a program of the boot bundle the image, which starts in place of the one that was asked for. */
+err_t program_open_helper(struct load *load, const char *path);
 
 /* --- linux_program.c --- */
 /* E_LINUX_PROGRAM: it is one, and nothing keeps it from starting. E_OK: it is none. */

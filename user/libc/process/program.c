@@ -8,6 +8,7 @@
 #include <idl/process.h>
 #include <os/own_maps.h>
 #include <os/spawn.h>
+#include <os/stamp.h>
 #include <shoal/fd.h>
 #include <shoal/runtime.h>
 #include <stdlib.h>
@@ -145,6 +146,18 @@ static err_t open_image(struct load *load, const char *path, bool check_mode)
     return linux_program_check_image(load->image, load->image_bytes);
 }
 
+err_t program_open_helper(struct load *load, const char *path)
+{
+    uint64_t at = 0;
+    close_image(load);
+    err_t err = process_image(libc_process_server(), DEADLINE_NEVER, path, &load->memory_offset, &load->image_bytes,
+                              &load->memory);
+    if (!err)
+        err = os_map_own(load->memory, load->memory_offset, pages_up(load->image_bytes), VM_READ, &at);
+    load->image = (const void *)at;
+    return err == E_NO_ENTRY ? E_BAD_IMAGE : err;
+}
+
 /* ---- #! ---- */
 
 /* The words in front of a script's arguments. They are filled in from the back, and end with NULL. */
@@ -251,6 +264,15 @@ static err_t pack_strings(struct program *p, char *const *for_runtime, char *con
     return E_OK;
 }
 
+/* An errno value could not tell the reason, and a shell would run the file as a script. So bin/loader starts in its place
+ * and says why, as Linux's dynamic loader does for a missing version of a library. */
+static err_t open_refuser(struct program *p, const char *program, const char *refusal)
+{
+    char *const words[] = {"loader", (char *)program, (char *)refusal, NULL};
+    TRY(pack_strings(p, words, (char *[]){NULL}, &(struct program_request){0}));
+    return program_open_helper(&p->load, "/bin/loader");
+}
+
 err_t program_load(struct program *p, const struct program_request *request, handle_t budget)
 {
     struct interpreters list;
@@ -258,17 +280,17 @@ err_t program_load(struct program *p, const struct program_request *request, han
     memset(p, 0, offsetof(struct program, directory));
     p->load = (struct load){.budget = budget,
                             .level = 9,
-                            .process_id = os_startup()->process_id,
                             .priority = PRIORITY_NORMAL,
                             .stack_bytes = stack > STACK_BYTES_MIN ? stack : STACK_BYTES_MIN,
                             .directory = cwd_last_name(p->directory)};
     err_t err = open_program(&p->load, request, &list);
     const bool is_linux = err == E_LINUX_PROGRAM;
-    if (is_linux) {
-        close_image(&p->load);
+    const char *refusal = err ? NULL : os_stamp_refusal(p->load.image, p->load.image_bytes);
+    if (is_linux)
         err = linux_runtime_open(&p->load);
-    }
-    if (!err)
+    if (refusal)
+        err = open_refuser(p, list.program, refusal);
+    else if (!err)
         err = pack_strings(p, (char *[]){is_linux ? (char *)list.program : NULL, NULL}, list.first, request);
     if (!err)
         err = os_load_image(&p->load, &p->loaded, NULL);

@@ -71,7 +71,7 @@ void library_state_unlock(void)
     signals_release();
 }
 
-/* Object files of earlier SDKs find the standard streams there. */
+/* newlib's own code finds the standard streams there. */
 static struct _reent *with_streams(struct _reent *reent)
 {
     reent->_stdin = stdin;

@@ -43,7 +43,7 @@ static long wake(const uint32_t *word, uint32_t count)
     return os_futex_wake(word, (int)count > 0 ? count : 1);
 }
 
-/* If the kernel cannot move the waiters, as that of release 0.5 cannot, they are woken. */
+/* If the kernel cannot move the waiters, they are woken. */
 static long requeue(const uint32_t *word, uint32_t to_wake, uint32_t to_move, const uint32_t *other, uint64_t expected)
 {
     if ((int)to_wake < 0 || (int)to_move < 0)

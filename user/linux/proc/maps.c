@@ -106,8 +106,9 @@ static struct sizes estimate(const struct region_info *i, uint64_t pages)
 static bool add_sizes(pid_t pid, const struct region_info *i, struct sizes *sum)
 {
     struct shoal_page_counts c;
-    if (pid != getpid() || !shoal_count_pages(i->start, i->end, &c))
+    if (pid != getpid())
         return false;
+    shoal_count_pages(i->start, i->end, &c);
     const bool stores_to_memory = (i->flags & (VM_WRITE | VM_PRIVATE)) == VM_WRITE;
     *(stores_to_memory ? &sum->shared_dirty : &sum->shared_clean) += c.pages[RESIDENCE_VIEWED];
     sum->shared_dirty += c.pages[RESIDENCE_INHERITED];

@@ -169,7 +169,7 @@ enum { FILE_MAX, FILE_NR, WATCH_MAX };
 static void write_file_limit(FILE *to, const struct proc_subject *unused, int which)
 {
     struct file_limits limits;
-    if (shoal_file_limits(&limits)) /* the task has moved to a node of an older release */
+    if (shoal_file_limits(&limits))
         return;
     if (which == FILE_NR)
         fprintf(to, "%u\t0\t", limits.files);

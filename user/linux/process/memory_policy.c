@@ -1,5 +1,4 @@
-/* NUMA memory policies, as the kernel's page policies (abi/page_policy.h). The kernel of release 0.5, to which a task
- * may move, ignores a thread's policy and has none for ranges. */
+/* NUMA memory policies, as the kernel's page policies (abi/page_policy.h). */
 #include <abi/page_policy.h>
 #include <abi/paging.h>
 #include <os/startup.h>
@@ -77,12 +76,11 @@ static uint64_t policy_from(int mode_and_flags, const uint64_t *mask, unsigned l
     return (uint64_t)(mode | flags) << MODE_SHIFT | (mode == MODE_INTERLEAVE ? POLICY_INTERLEAVES : 0) | nodes;
 }
 
-/* The runtime has checked the arguments, so only an earlier kernel calls them invalid. */
 static long failure(err_t err)
 {
     if (err == E_NOT_FOUND)
         return -EFAULT;
-    return err == E_BAD_SYSCALL || err == E_INVALID ? -ENOSYS : -shoal_errno(err);
+    return -shoal_errno(err);
 }
 
 /* Returns 0, or a negated errno value. */

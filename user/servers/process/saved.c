@@ -130,7 +130,7 @@ static err_t save_handle(const struct child *first, uint64_t badge, struct captu
     if (badge & WATCH_SET_BADGE)
         return CAPTURE_REFUSE(out, "has watched a pidfd with epoll");
     if (badge & BADGE_SHARED)
-        return CAPTURE_REFUSE(out, "has a shared mapping of release 0.2, or of another node's file");
+        return CAPTURE_REFUSE(out, "has a shared mapping of another node's file");
     /* A new child has its parent's own handle until it first runs, and the parent can be gone by then. */
     const bool is_of_former_parent = !c && badge & BADGE_SELF;
     if (badge & ~KIND_BITS && !is_of_former_parent && (!c || c->home != first->serial))

@@ -100,10 +100,6 @@ static err_t move_with_ticket(struct open_file *file, void *data, size_t bytes, 
     err_t err = E_BUSY;
     if (!end->ring)
         err = file_move_some(file, end->ticket + (t.waits ? 0 : PIPE_TICKET_NO_WAIT), data, bytes, writes, count_out);
-    if (err == E_INVALID) { /* the process has moved to a node of an older release */
-        end->ticket = 0;
-        return move_plainly(file, data, bytes, writes, count_out);
-    }
     if (err != E_BUSY)
         return err;
     err = use_ring(file, writes, &t, count_out);

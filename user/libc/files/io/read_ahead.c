@@ -17,7 +17,7 @@ enum { BEGIN_AFTER_BYTES = 128 * 1024, READ_BYTES_MIN = 512, READ_BYTES_MAX = IP
 
 struct read_ahead {
     struct open_file *file; /* NULL: free */
-    handle_t own_end;       /* none if the server is of an earlier release */
+    handle_t own_end;
     struct os_memory memory;
     uint32_t start, end; /* of the bytes that the program has not read */
 };
@@ -25,15 +25,10 @@ struct read_ahead {
 static struct read_ahead buffers[BUFFERS];
 static bool lost_any;
 
-static handle_t source_of(const struct read_ahead *a)
-{
-    return a->own_end ? a->own_end : a->file->handle;
-}
-
 static err_t give_back(const struct read_ahead *a)
 {
     const uint32_t count = a->end - a->start;
-    return file_unread(source_of(a), DEADLINE_NEVER, count, a->memory.handle, a->start, count ? count : 1);
+    return file_unread(a->own_end, DEADLINE_NEVER, count, a->memory.handle, a->start, count ? count : 1);
 }
 
 void read_ahead_end(struct open_file *file)
@@ -79,14 +74,6 @@ static bool is_remote_pipe(const struct open_file *file)
            info.remote;
 }
 
-static err_t ask_server(struct read_ahead *a)
-{
-    const err_t err = pipe_ring_read_ahead(a->file->handle, DEADLINE_NEVER, &a->own_end);
-    if (err != E_BAD_SYSCALL)
-        return err;
-    return give_back(a); /* of nothing: the server must be able to do it */
-}
-
 static void begin(struct open_file *file)
 {
     struct read_ahead *a = buffers;
@@ -97,7 +84,7 @@ static void begin(struct open_file *file)
         return;
     a->file = file;
     file->ahead = a;
-    if (ask_server(a) != E_OK)
+    if (pipe_ring_read_ahead(file->handle, DEADLINE_NEVER, &a->own_end) != E_OK)
         read_ahead_end(file);
 }
 
@@ -106,7 +93,7 @@ static err_t fill(struct read_ahead *a, size_t read_bytes)
 {
     const uint32_t wanted = (uint32_t)(IPC_LENT_MAX / read_bytes * read_bytes);
     uint32_t count = 0;
-    err_t err = file_read_bulk(source_of(a), DEADLINE_NEVER, FILE_OFFSET_OWN, a->memory.handle, 0, wanted, &count);
+    err_t err = file_read_bulk(a->own_end, DEADLINE_NEVER, FILE_OFFSET_OWN, a->memory.handle, 0, wanted, &count);
     if (!err && count > wanted)
         err = E_BAD_MESSAGE;
     a->start = 0;

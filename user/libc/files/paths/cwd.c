@@ -1,6 +1,6 @@
 /* The working directory. It is an open directory, STARTUP_DIRECTORY, at which relative paths start. Its server tells
  * its present name. `name` is the last answer, and stands in where there is no handle: for a directory that cannot be
- * renamed, before the first use in a process that inherited none, and if the server is old. */
+ * renamed, and before the first use in a process that inherited none. */
 #define _GNU_SOURCE
 #include <abi/directory.h>
 #include <fcntl.h>
@@ -39,7 +39,7 @@ static bool is_fixed(const char *absolute)
     return !absolute[1] || (!shoal_root() && !chroot_is_set && !strchr(absolute + 1, '/') && absolute[1] != '.');
 }
 
-/* A lookup of "." needs the permission to search. A server of an earlier release may not take that request. */
+/* A lookup of "." needs the permission to search. */
 static err_t check_search(handle_t server, enum mount mount, handle_t directory)
 {
     struct file_attributes a;
@@ -61,9 +61,6 @@ err_t path_enter_directory(handle_t server, const struct start *s, void *directo
     if (s->name && is_fixed(s->name))
         return E_OK;
     err_t err = path_send_open(server, s, &o);
-    o.flags = OPEN_DIRECTORY;
-    if (err == E_INVALID) /* a server of release 0.3 or earlier */
-        err = path_send_open(server, s, &o);
     if (!err) {
         err = check_search(server, s->mount, o.handle);
         if (err)

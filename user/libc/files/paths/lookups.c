@@ -11,7 +11,7 @@
 #include "files/io/standing.h"
 #include "process/process.h"
 
-enum { MOUNT_SLOTS = 4, REFUSAL_PAUSE = 1024 };
+enum { MOUNT_SLOTS = 4 };
 
 struct mount_table {
     struct table_grant grant;
@@ -22,7 +22,6 @@ struct mount_table {
 
 static __thread struct mount_table tables[MOUNT_SLOTS];
 static uint32_t role_changes;
-static int32_t pause_left; /* after a server of an earlier release has refused */
 
 void libc_tables_forget(void)
 {
@@ -64,10 +63,6 @@ static err_t ask_server(handle_t server, const char *path, struct mount_table *t
     uint64_t server_ns;
     const err_t err = lookups_look_up(server, DEADLINE_NEVER, has_grant, path, &given.ticket, &given.buckets,
                                       &server_ns, attributes_out, sizeof *attributes_out, NULL);
-    if (err == E_BAD_SYSCALL) {
-        __atomic_store_n(&pause_left, REFUSAL_PAUSE, __ATOMIC_RELAXED);
-        return E_NOT_SUPPORTED;
-    }
     if (!err && !has_grant) {
         t->grant = given;
         t->clock_lead_ns = server_ns - asked_ns;
@@ -91,10 +86,6 @@ err_t libc_shared_attributes(handle_t server, const struct start *s, struct file
     const size_t length = strlen(s->path);
     if (s->ids || length > LOOKUP_PATH_BYTES || (s->mount == DATA && length == strlen(MOUNT_DATA)))
         return E_NOT_SUPPORTED;
-    if (__atomic_load_n(&pause_left, __ATOMIC_RELAXED) > 0) {
-        __atomic_sub_fetch(&pause_left, 1, __ATOMIC_RELAXED);
-        return E_NOT_SUPPORTED;
-    }
     signals_hold();
     struct mount_table *t = table_of(s->mount);
     err_t err = find_current(t, s->path, length, &entry);

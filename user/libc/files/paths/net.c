@@ -74,7 +74,7 @@ static err_t attach(const char *wanted, uint32_t *number)
         err = net_mounts_attach(mount_local_names(), DEADLINE_NEVER, *number, wanted, number, name, &spare);
     while (err == E_INTERRUPTED);
     if (err)
-        return err == E_BAD_SYSCALL ? E_NOT_FOUND : err; /* a name space of release 0.6 or earlier */
+        return err;
     ASSERT(*number < NET_MOUNTS_MAX);
     struct client *c = &clients[*number];
     libc_lock();

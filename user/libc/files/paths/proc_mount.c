@@ -104,10 +104,7 @@ err_t linked_file_open(const struct linked_file *file, const struct request_ids 
         return E_NOT_DIRECTORY;
     err_t err;
     if (a.kind == FILE_REGULAR) {
-        struct request_ids of_existing = ids ? *ids : (struct request_ids){0};
-        of_existing.names_owner = false;
-        struct start s = {
-            .mount = mount_of(file->handle), .directory = file->handle, .path = "", .ids = ids ? &of_existing : NULL};
+        struct start s = {.mount = mount_of(file->handle), .directory = file->handle, .path = "", .ids = ids};
         if (s.mount == UNKNOWN_MOUNT)
             err = E_SYMLINK;
         else

@@ -56,15 +56,14 @@ static bool choose(uint32_t needs, bool is_exempt, struct request_ids *ids)
     const bool is_real = needs & NEEDS_REAL_IDS, are_chosen = ids_are_changed();
     *ids = (struct request_ids){.flags = (needs & CALL_FLAGS) | (are_chosen ? FILE_IDS_CHOSEN : 0),
                                 .user = is_real ? getuid() : ids_file_user(),
-                                .group = is_real ? getgid() : ids_file_group(),
-                                .names_owner = are_chosen && needs & NEEDS_OWNER};
+                                .group = is_real ? getgid() : ids_file_group()};
     if ((!ids->user && !(needs & NEEDS_ACCESS)) || is_exempt ||
         (!ids_are_dropped && !(needs & (NEEDS_OPEN | NEEDS_ACCESS))))
         ids->flags &= ~(uint32_t)WANTS;
     else if (ids_are_dropped && ids->user)
         ids->flags |= FILE_IDS_RESTRICTED | FILE_IDS_SEARCH;
     ids->flags |= capability_flags(ids->user, needs);
-    return ids->flags & (WANTS | FILE_IDS_RESTRICTED | FILE_IDS_TOUCH) || ids->names_owner ||
+    return ids->flags & (WANTS | FILE_IDS_RESTRICTED | FILE_IDS_TOUCH) || (are_chosen && needs & NEEDS_OWNER) ||
            (are_chosen && ids->user && needs & NEEDS_CHANGE);
 }
 
@@ -123,7 +122,7 @@ err_t request_ids_call(handle_t server, const struct request_ids *ids, struct ms
     err_t err = attach(ids, m);
     if (!err)
         err = stub_call(server, m, DEADLINE_NEVER);
-    if (err != E_BAD_SYSCALL || ids->names_owner)
+    if (err != E_BAD_SYSCALL)
         return err;
     *m = plain;
     return stub_call(server, m, DEADLINE_NEVER);

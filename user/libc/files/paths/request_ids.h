@@ -4,7 +4,7 @@
  * - A process that has dropped the user id 0 (ids_are_dropped) gets all of the rules. One that was started with other
  *   ids gets only those of open, access and chown, because nothing has prepared its directories.
  * - A process with its role's ids sends plain requests, except for access.
- * - A server of release 0.5 or earlier refuses the ids. It gets the plain request, and checks only the role. */
+ * - A small server, such as that of a terminal, refuses the ids. It gets the plain request, and checks only the role. */
 #pragma once
 
 #include <abi/file_ids.h>
@@ -27,7 +27,6 @@ enum {
 struct request_ids {
     uint64_t volumes[2];
     uint32_t flags, user, group; /* as in struct file_ids */
-    bool names_owner;            /* the plain request is no substitute; see requests.c */
 };
 
 /* False: a call with these needs certainly sends no ids. */

@@ -1,5 +1,5 @@
-/* The message for each request. A path from a server's root goes by names.msg, which needs no handle, and which servers
- * of every release know. That never follows a final link. */
+/* The message for each request. A path from a server's root goes by names.msg, which needs no handle. That
+ * never follows a final link. */
 #include <abi/directory.h>
 #include <abi/roles.h>
 #include <base/try.h>
@@ -26,82 +26,6 @@
 #define PAIR_AT_OF(server, s)                                                                                          \
     PAIR_OF(s), .from_directory = start_handle(server, &(s)[0]), .to_directory = start_handle(server, &(s)[1])
 
-/* ---- creating at a server of release 0.5 or earlier, which knows no ids ---- */
-
-static bool refuses_owner(const struct start *s, err_t err)
-{
-    return err == E_BAD_SYSCALL && s->ids && s->ids->names_owner;
-}
-
-/* Such a server creates a file as its role's, and a second request gives a file of root to the process's ids. The file
- * is `opened`, or else at the start. Without the admin role that is allowed only in a layer, so a refusal is no error.
- */
-static err_t give_to_ids(handle_t server, const struct start *plain, handle_t opened, const struct request_ids *ids)
-{
-    struct file_attributes file;
-    err_t err;
-    if (opened)
-        err = handle_attributes(opened, DEADLINE_NEVER, &file);
-    else
-        err = path_send_attributes(server, plain, &file);
-    if (err || file.user)
-        return err;
-    const bool is_nominal = user_is_account(ids_owner());
-    struct file_change_in c = {.which = CHANGE_USER | CHANGE_GROUP | CHANGE_LINK,
-                               .mode = file.mode,
-                               .user = is_nominal ? ids->user : ids_stored(ids->user, ids->user),
-                               .group = is_nominal ? ids->group : ids_stored(ids->group, ids->group)};
-    c.which |= file.kind == FILE_SYMLINK ? 0 : CHANGE_MODE; /* or the change would clear the set-id bits */
-    if (file.group)                                         /* of its directory */
-        c.group = file.group;
-    if (opened)
-        err = handle_change(opened, NULL, &c);
-    else
-        err = path_send_change(server, plain, &c);
-    return err == E_NOT_PERMITTED && ids_owner() != OWNER_ADMIN ? E_OK : err;
-}
-
-/* With OPEN_CREATE, the server would take this user's file in a shared directory for one that another has planted. */
-__attribute__((noinline)) static err_t open_and_give(handle_t server, const struct start *s, struct opening *o)
-{
-    struct start plain = *s;
-    struct file_attributes file;
-    plain.ids = NULL;
-    err_t found = o->flags & OPEN_UNNAMED ? E_NO_ENTRY : path_send_attributes(server, &plain, &file);
-    if (!found && file.kind == FILE_REGULAR && file.user == s->ids->user && !(o->flags & OPEN_EXCLUSIVE)) {
-        o->flags &= ~(uint32_t)OPEN_CREATE;
-        found = path_send_open(server, &plain, o);
-        o->flags |= OPEN_CREATE;
-        if (found != E_NO_ENTRY)
-            return found;
-    }
-    err_t err = found;
-    if (found != E_INTERRUPTED)
-        err = path_send_open(server, &plain, o);
-    if (err || found != E_NO_ENTRY)
-        return err;
-    for (;;) {
-        err = give_to_ids(server, &plain, o->handle, s->ids);
-        if (err != E_INTERRUPTED)
-            break;
-    }
-    if (err) {
-        os_handle_close(o->handle);
-        o->handle = HANDLE_NONE;
-    }
-    return err;
-}
-
-__attribute__((noinline)) static err_t make_and_give(handle_t server, const struct start *s, void *making)
-{
-    struct start plain = *s;
-    plain.ids = NULL;
-    TRY(path_send_make(server, &plain, making));
-    return give_to_ids(server, &plain, HANDLE_NONE, s->ids);
-}
-
-/* ---- requests ---- */
-
 /* Only an NFS client knows MODE_MASKED_SHIFT. */
 static uint32_t mode_to_send(const struct start *s, uint32_t mode)
 {
@@ -123,17 +47,15 @@ static err_t send_open_to_borrow(handle_t server, const struct start *s, struct 
     return E_OK;
 }
 
-static err_t send_open(handle_t server, const struct start *s, struct opening *o)
+err_t path_send_open(handle_t server, const struct start *s, void *context)
 {
+    struct opening *o = context;
     struct directory_open_at_out at;
     struct names_open_out named;
     err_t err;
     o->handle = HANDLE_NONE;
-    if (o->loan && mount_is_shared(s->mount) && !s->ids) {
-        err = send_open_to_borrow(server, s, o);
-        if (err != E_BAD_SYSCALL)
-            return err;
-    }
+    if (o->loan && mount_is_shared(s->mount) && !s->ids)
+        return send_open_to_borrow(server, s, o);
     if (s->directory) {
         err = SEND_REQUEST(directory_open_at, server, s->ids, &at, .flags = o->flags, .mode = mode_to_send(s, o->mode),
                            .follow = s->follow, PATH_AT_OF(s));
@@ -151,14 +73,6 @@ static err_t send_open(handle_t server, const struct start *s, struct opening *o
     }
     *o = (struct opening){o->flags, o->mode, named.kind, named.file, named.bytes, NULL};
     return E_OK;
-}
-
-err_t path_send_open(handle_t server, const struct start *s, void *context)
-{
-    const err_t err = send_open(server, s, context);
-    if (!refuses_owner(s, err))
-        return err;
-    return open_and_give(server, s, context);
 }
 
 err_t path_send_open_program(handle_t server, const struct start *s, void *context)
@@ -216,10 +130,6 @@ err_t path_send_attributes(handle_t server, const struct start *s, void *context
                 take_attributes(a, named.attributes, named.attributes_length);
         }
     }
-    if (err == E_BAD_SYSCALL && !s->directory) { /* release 0.1 */
-        a->links = 1;
-        err = names_stat(server, DEADLINE_NEVER, s->path, &a->kind, &a->mode, &a->bytes, &a->modified_ns, &a->inode);
-    }
     if (err == E_NO_ENTRY && s->name && mount_binds_are_below(s->name)) {
         *a = (struct file_attributes){.kind = FILE_DIRECTORY, .mode = 0555, .links = 1};
         return E_OK;
@@ -229,8 +139,9 @@ err_t path_send_attributes(handle_t server, const struct start *s, void *context
     return !err && s->follow && a->kind == FILE_SYMLINK ? E_SYMLINK : err;
 }
 
-static err_t send_make(handle_t server, const struct start *s, const struct making *m)
+err_t path_send_make(handle_t server, const struct start *s, void *context)
 {
+    const struct making *m = context;
     if (s->directory)
         return SEND_ORDER(directory_make_at, server, s->ids, .kind = m->kind, .mode = mode_to_send(s, m->mode),
                           TEXT_FIELD(target, m->target), PATH_AT_OF(s), .endpoint = m->endpoint);
@@ -240,16 +151,6 @@ static err_t send_make(handle_t server, const struct start *s, const struct maki
         return SEND_ORDER(names_symlink, server, s->ids, TEXT_FIELD(target, m->target), PATH_OF(s));
     return SEND_ORDER(names_mknod, server, s->ids, .kind = m->kind, .mode = mode_to_send(s, m->mode), PATH_OF(s),
                       .endpoint = m->endpoint);
-}
-
-err_t path_send_make(handle_t server, const struct start *s, void *context)
-{
-    const struct making *m = context;
-    const err_t err = send_make(server, s, m);
-    if (refuses_owner(s, err))
-        return make_and_give(server, s, context);
-    const bool is_mknod = !s->directory && m->kind != FILE_DIRECTORY && m->kind != FILE_SYMLINK;
-    return err == E_BAD_SYSCALL && is_mknod ? E_NOT_PERMITTED : err;
 }
 
 err_t path_send_readlink(handle_t server, const struct start *s, void *context)
@@ -294,11 +195,9 @@ err_t handle_change(handle_t file, const struct request_ids *ids, const struct f
 err_t path_send_rename(handle_t server, const struct start *s, void *context)
 {
     const uint32_t flags = *(uint32_t *)context;
-    const bool is_absolute = !s[0].directory && !s[1].directory;
-    if (is_absolute && !flags)
+    if (!s[0].directory && !s[1].directory && !flags)
         return SEND_ORDER(names_rename, server, s->ids, PAIR_OF(s));
-    const err_t err = SEND_ORDER(directory_rename_at, server, s->ids, .flags = flags, PAIR_AT_OF(server, s));
-    return err == E_BAD_SYSCALL && is_absolute ? E_INVALID : err;
+    return SEND_ORDER(directory_rename_at, server, s->ids, .flags = flags, PAIR_AT_OF(server, s));
 }
 
 err_t path_send_link(handle_t server, const struct start *s, void *context)

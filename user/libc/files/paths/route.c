@@ -213,7 +213,7 @@ static const char *ending_of(const char *path)
     return path[end] ? "/" : "";
 }
 
-/* For a server of an earlier release, and for bound files, which exist only as names. */
+/* For a server without directory.advance, and for bound files, which exist only as names. */
 __attribute__((noinline)) static err_t end_by_name(struct route *r, bool only_if_bound)
 {
     char name[ABSOLUTE_BYTES];

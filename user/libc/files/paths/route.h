@@ -135,7 +135,7 @@ const char *mount_binds_target(const char *absolute); /* `absolute` itself if it
 bool mount_binds_are_below(const char *absolute);
 bool mount_binds_mention(const char *path); /* one of its names is in a bound path */
 
-/* ---- released.c ---- */
+/* ---- by_name.c ---- */
 /* Appends the names of `path` to a canonical path; "." and ".." work on the text. */
 err_t path_name_append(char absolute[ABSOLUTE_BYTES], const char *path);
 /* The same, but asks for each name and follows links. `is_bound_out`: the result depends on bound files. */

@@ -44,22 +44,14 @@ int inotify_init(void)
     return inotify_init1(0);
 }
 
-static err_t send_watch(handle_t server, const struct start *s, const struct request_ids *ids, struct watching *w)
+static err_t request_watch(handle_t server, const struct start *s, void *context)
 {
+    struct watching *w = context;
     struct inotify_watch_at_out out;
-    const err_t err = SEND_REQUEST(inotify_watch_at, server, ids, &out, .mask = w->mask, .follow = s->follow,
+    const err_t err = SEND_REQUEST(inotify_watch_at, server, s->ids, &out, .mask = w->mask, .follow = s->follow,
                                    TEXT_FIELD(path, s->path), .directory = start_handle(server, s), .queue = w->queue);
     if (!err)
         w->watch = out.watch;
-    return err;
-}
-
-/* The names server of release 0.5 takes the op with ids for one that only the admin role may send. */
-static err_t request_watch(handle_t server, const struct start *s, void *context)
-{
-    err_t err = send_watch(server, s, s->ids, context);
-    if (err == E_NO_RIGHT && s->ids)
-        err = send_watch(server, s, NULL, context);
     return err == E_BAD_SYSCALL ? E_NOT_SUPPORTED : err;
 }
 

@@ -84,7 +84,7 @@ int tcdrain(int fd)
         blocking_begin();
         err = terminal_drain(libc_fd_handle(fd), DEADLINE_NEVER);
     } while (blocking_end(err));
-    return libc_result(err == E_BAD_SYSCALL ? E_OK : err); /* the console of release 0.1 cannot tell */
+    return libc_result(err == E_BAD_SYSCALL ? E_OK : err); /* its server keeps no output */
 }
 
 int tcsendbreak(int fd, int duration)

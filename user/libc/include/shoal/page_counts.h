@@ -8,5 +8,5 @@ struct shoal_page_counts {
     uint64_t locked_pages; /* of those from RESIDENCE_VIEWED on */
 };
 
-/* Counts up to `end`, or to the first unmapped page. False: the node's kernel cannot count. */
-bool shoal_count_pages(uint64_t start, uint64_t end, struct shoal_page_counts *counts_out);
+/* Counts up to `end`, or to the first unmapped page. */
+void shoal_count_pages(uint64_t start, uint64_t end, struct shoal_page_counts *counts_out);

@@ -19,7 +19,7 @@ struct load {
     const char *name; /* shown by ps; at most 31 characters count */
     uint32_t level;
     uint32_t priority;   /* of its threads at most, and of the first one */
-    uint64_t process_id; /* as in struct startup; os_load_image looks only at its node */
+    uint64_t process_id; /* as in struct startup */
     uint32_t tty_flags;
     uint64_t stack_bytes; /* of the first thread, whole pages; 0: LOAD_STACK_BYTES */
 
@@ -40,7 +40,6 @@ struct load {
 struct loaded {
     handle_t process, thread;
     uint64_t entry, stack_high, ipc_buffer;
-    bool takes_plain_id; /* see os/pids.h */
 };
 
 /* Programs of others (Lua, say) recurse deeper than our servers do. */
@@ -48,7 +47,7 @@ struct loaded {
 #define LOAD_STACK_BYTES         (256u * 1024u)
 #define LOAD_PROGRAM_STACK_BYTES (8u * 1024u * 1024u)
 
-/* E_BAD_IMAGE: not a program; *why_out (may be NULL) says why. E_TOO_LONG: arguments and environment together are more
+/* E_BAD_IMAGE: not a program of this ABI; *why_out (may be NULL) says why. E_TOO_LONG: arguments and environment together are more
  * than STARTUP_ARGUMENTS_MAX. */
 err_t os_load(const struct load *load, struct loaded *loaded_out, const char **why_out);
 

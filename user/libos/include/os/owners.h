@@ -5,31 +5,6 @@
 #include <abi/file.h>
 #include <abi/roles.h>
 
-struct msg;
-
-/* The files as the request will find them. The server must carry the request out on the same objects that it has
- * described, or check again: a name can lead to another file at any time. */
-struct owners_tree {
-    /* The attributes of a canonical path, without following a final symbolic link. */
-    err_t (*describe)(void *context, const char *path, struct file_attributes *attributes_out);
-    void *context;
-};
-
-/* Whether the user may make this request of the names service. E_ACCESS, or the error of a path in it. */
-err_t owners_check_request(const struct msg *request, uint32_t user, struct owners_tree tree);
-
-/* Whether the user may search every directory that leads to the path. */
-err_t owners_check_search(const char *path, uint32_t user, struct owners_tree tree);
-
-/* The owner and group of a file that the user creates. May also change its mode. */
-uint32_t owners_of_new_file(uint32_t user, const char *path, uint32_t *mode);
-
-/* For servers written against SDK 0.2, which know only the user role. The mode has MODE_USER_OWNS if the file is the
- * role's. */
-typedef err_t owners_describe(const char *path, struct file_attributes *attributes_out);
-err_t owners_check(const struct msg *request, owners_describe *describe);
-uint32_t owners_new_mode(uint64_t badge, const char *path, uint32_t mode);
-
 enum { MAY_SEARCH = 1, MAY_WRITE = 2, MAY_READ = 4 };
 
 /* Programs of the user role take themselves for root, so the owner's bits bind only an account. */

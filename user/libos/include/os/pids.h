@@ -8,5 +8,3 @@
 process_id_t os_pid_process(handle_t cluster, uint64_t deadline, uint32_t pid);
 /* The value of startup.process_id for this process or a child of it. It rarely has to ask the cluster service. */
 uint64_t os_pid_for_startup(uint32_t pid);
-/* Whether a program needs its id there without the offset of abi/pids.h. `code` begins at its entry point. */
-bool os_code_takes_plain_id(const uint8_t *code, uint64_t bytes);

@@ -84,8 +84,6 @@ static err_t file_handle_read(struct request *r, const struct file_read_in *in, 
         return pipes_read(file, r, in, out);
     if (file->kind == OPEN_COUNTER)
         return counters_read(file, in->count, out);
-    if (in->offset % PAGE_BYTES == 0 && old_shm_is_copying(file))
-        return E_BAD_SYSCALL;
     uint32_t count = in->count < FILE_READ_DATA_MAX ? in->count : FILE_READ_DATA_MAX;
     out->data = names_bulk;
     err = read_moving(file, in->offset, names_bulk, count, &out->data_length);
@@ -195,10 +193,6 @@ static err_t file_handle_write(struct request *r, const struct file_write_in *in
         return pipes_write(file, r, in, out);
     if (file->kind == OPEN_COUNTER)
         return counters_write(file, in, out);
-    if (in->offset != FILE_OFFSET_OWN && old_shm_is_copying(file)) {
-        out->written = in->data_length;
-        return E_OK;
-    }
     return write_moving(r, file, in->offset, in->data, in->data_length, &out->written);
 }
 
@@ -240,7 +234,6 @@ static err_t file_handle_stat(struct request *r, const struct file_stat_in *in, 
     err_t err = file_for(r, 0, &file);
     if (err)
         return err;
-    old_shm_spoil_sums(file);
     struct file_attributes a = attributes_of_file(file);
     *out = (struct file_stat_out){a.kind, a.mode, a.bytes, a.modified_ns, a.inode};
     return E_OK;

@@ -30,7 +30,6 @@ enum open_kind {
 
 struct open_file {
     uint8_t kind;
-    bool by_old_name; /* see paths/released.c */
     uint16_t flags;   /* enum open_flags */
     uint32_t user;    /* who opened it; 0: the admin role */
     uint32_t index;

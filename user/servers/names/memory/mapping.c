@@ -25,7 +25,6 @@
 #include <pager/cache_table.h>
 #include <string.h>
 
-#define WIDENED_BYTES ((4ull << 30) + 4 * PAGE_BYTES) /* the largest file of release 0.2 */
 #define CLONE_RIGHTS  (MAPPER_RIGHTS | RIGHT_WRITE | RIGHT_MANAGE)
 #define LARGE_PAGES   64u
 
@@ -97,7 +96,7 @@ static void close_memory(struct memfs_node *node)
     os_handle_close(node->memory);
     node->memory = HANDLE_NONE;
     promoted_count -= node->promoted;
-    node->shared = node->widened = node->promoted = node->given = false;
+    node->shared = node->promoted = node->given = false;
     set_memory_pages(node, 0);
     quota_charge(&memfs, node->content, node->page_count);
     memfs_holding(&memfs, node->user)->memories--;
@@ -303,12 +302,6 @@ err_t mapping_fill(struct memfs_node *node, uint64_t offset, uint32_t count)
     return err ? E_FULL : E_OK;
 }
 
-/* How long its Memory is while the file has `bytes`. */
-static uint64_t memory_bytes(const struct memfs_node *node, uint64_t bytes)
-{
-    return node->widened && bytes < WIDENED_BYTES ? WIDENED_BYTES : bytes;
-}
-
 static uint32_t write_memory(struct memfs_node *node, uint64_t offset, const void *from, uint32_t count)
 {
     ASSERT(node->memory && !node->page_count);
@@ -317,7 +310,7 @@ static uint32_t write_memory(struct memfs_node *node, uint64_t offset, const voi
     count = allowed_count(node, offset, count);
     if (!count)
         return 0;
-    const uint64_t pages = pages_of(memory_bytes(node, node->bytes));
+    const uint64_t pages = pages_of(node->bytes);
     const bool grows = pages_of(offset + count) > pages;
     if (grows && resize(node->memory, offset + count))
         return 0;
@@ -325,7 +318,7 @@ static uint32_t write_memory(struct memfs_node *node, uint64_t offset, const voi
         mapping_recall_grants(node);
     uint32_t done = put(node->memory, offset, from, count);
     if (grows && done < count)
-        resize(node->memory, memory_bytes(node, done && offset + done > node->bytes ? offset + done : node->bytes));
+        resize(node->memory, done && offset + done > node->bytes ? offset + done : node->bytes);
     if (grows || node->memory_pages != pages) /* it may have filled a hole */
         mapping_charge(node);
     return done;
@@ -339,8 +332,7 @@ static err_t truncate_memory(struct memfs_node *node, uint64_t bytes)
         return E_OK;
     }
     mapping_recall_grants(node);
-    if (leave_private_users(node, kept) || resize(node->memory, node->widened ? kept : bytes) ||
-        (node->widened && resize(node->memory, memory_bytes(node, bytes))))
+    if (leave_private_users(node, kept) || resize(node->memory, bytes))
         return E_FULL;
     put(node->memory, kept, zeros, (uint32_t)(-kept % PAGE_BYTES)); /* fails only for a hole */
     mapping_charge(node);
@@ -422,18 +414,6 @@ bool mapping_clone(struct memfs_node *from, struct memfs_node *to)
     to->given = true;
     adopt_memory(to, memory);
     return true;
-}
-
-err_t mapping_widen(struct memfs_node *node)
-{
-    err_t err = E_NOT_PERMITTED;
-    if (!node->seals)
-        err = memory_of_node(node, true);
-    if (!err)
-        err = resize(node->memory, node->bytes > WIDENED_BYTES ? node->bytes : WIDENED_BYTES);
-    if (!err)
-        node->widened = true;
-    return err;
 }
 
 err_t mapping_serve(struct request *r, const struct file_memory_in *in, struct file_memory_out *out)

@@ -67,5 +67,3 @@ uint64_t mapping_resident_bytes(const struct memfs_node *node);
 void mapping_charge(struct memfs_node *node); /* its quota, with those bytes */
 /* Gives an empty file the Memory of another. False: it needs a copy. */
 bool mapping_clone(struct memfs_node *from, struct memfs_node *to);
-/* Shares the file's Memory, and keeps it as long as the largest file of release 0.2, whose programs expect that. */
-err_t mapping_widen(struct memfs_node *node);

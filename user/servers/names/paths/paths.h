@@ -71,8 +71,3 @@ uint32_t views_scratch(uint32_t dir);                    /* `dir` itself, unless
 void views_note_truncate(uint32_t node, uint64_t bytes); /* before it happens */
 /* SAVED_PROXY, of the open file or else of the socket. */
 err_t proxies_save(const struct open_file *file, uint64_t socket, struct capture_save_out *out);
-
-/* ---- shared memory of programs of release 0.2; released.c has the rules ---- */
-
-void old_shm_spoil_sums(const struct open_file *file);
-bool old_shm_is_copying(const struct open_file *file);

@@ -7,7 +7,6 @@
 
 struct paths {
     uint32_t tmp, devices, services, shared_memory, net; /* the nodes of these directories */
-    bool uses_old_name;                                  /* the request at hand; see released.c */
 };
 
 extern struct paths paths;
@@ -64,8 +63,3 @@ void site_paths_name_mount(struct vfs_stop *stop);
 
 /* proxies.c */
 void proxies_freed(const struct memfs_node *node);
-
-/* released.c */
-/* For a step in /tmp: replaces the name that release 0.2 gives a named object by today's. False: it is no such name. */
-bool old_shm_redirect(struct vfs_step *step);
-err_t old_shm_memory(struct request *r, const struct names_old_memory_in *in, struct names_old_memory_out *out);

@@ -53,7 +53,7 @@ bool tree_redirect(const struct vfs *v, const struct vfs_path *path, struct vfs_
     const bool is_view = step->directory->id != paths.tmp && path->use != VIEW_IGNORED;
     if (is_view)
         *step->directory = nodes_describe(&name_space, views_redirect(path, step));
-    return (step->directory->id == paths.tmp && old_shm_redirect(step)) || is_view;
+    return is_view;
 }
 
 err_t tree_find_node(const char *text, err_t in_bundle, uint32_t *node_out)
@@ -163,7 +163,6 @@ static err_t open_memory(struct request *r, uint32_t name, uint32_t flags, struc
         return err;
     file->name = name;
     events_of_file(file, IN_OPEN);
-    file->by_old_name = paths.uses_old_name;
     file->opener = users_note(n, use_of(flags));
     views_note_open(n, flags, false);
     out->file_give = true;
@@ -463,7 +462,6 @@ err_t tree_dispatch(const void *service, struct request *r)
     ration_serves(r);
     vfs.user = vfs.owner = names.user = badge_user(r->badge);
     names.request = r;
-    paths.uses_old_name = false;
     if (r->badge && !names.user) /* an open file */
         return E_ACCESS;
     if (names.user && is_for_job_server(TAG_OP(r->in.tag)))
@@ -490,6 +488,6 @@ const struct directory_server directory_handlers = {.open_at = tree_open,
 
 const struct names_server tree_handlers = {
     VFS_NAMES_HANDLERS,       .space = tree_space,          .bind = devices_bind,     .pipe = tree_pipe,
-    .counter = counters_make, .old_memory = old_shm_memory, .reserve = tasks_reserve, .sponsor = tasks_sponsor,
+    .counter = counters_make, .reserve = tasks_reserve, .sponsor = tasks_sponsor,
     .usage = tasks_usage,     .clone = tasks_clone,         .view = views_make,       .leave = views_leave,
     .origin = views_origin};

@@ -59,7 +59,7 @@ static uint64_t end_after_holes(const struct memfs_node *node, uint64_t offset, 
 static err_t prepare(struct memfs_node *node, uint64_t offset, uint64_t end, bool wants_disk)
 {
     node->clone = 0;
-    if (!is_spilled(node) && (node->widened || (node->memory && mapping_is_in_use(node))))
+    if (!is_spilled(node) && node->memory && mapping_is_in_use(node))
         return E_OK;
     err_t err = E_OK;
     if (end > node->bytes && node->page_cache)

@@ -44,7 +44,7 @@ void mapped_note(struct memfs_node *node)
 static err_t spill_if_unused(struct memfs_node *node)
 {
     uint64_t blocks_left;
-    if (!node->memory || node->widened || !(node->covered || area_is_crowded(node)) || mapping_is_in_use(node))
+    if (!node->memory || !(node->covered || area_is_crowded(node)) || mapping_is_in_use(node))
         return E_OK;
     err_t err = area_blocks_left(node, &blocks_left);
     if (!err && !node->covered && smaller(blocks_left * BLOCK_PAGES, area_pages_left(node)) / 2 < node->memory_pages)

@@ -80,8 +80,8 @@ static err_t save_node(uint64_t task, uint64_t index, struct capture_save_out *o
         saved.reference = content->origin | (uint64_t)content->seals << SAVED_SEALS_SHIFT;
     if (!copy_path(n, saved.path) && (memfs.nodes[n].linked || content->kind != FILE_REGULAR))
         return CAPTURE_REFUSE(out, "has a directory or named pipe in /tmp that was removed, or too long a path there");
-    if (content->kind == FILE_ENDPOINT || content->widened)
-        return CAPTURE_REFUSE(out, "has bound an endpoint to a path, or shares memory as release 0.2 does");
+    if (content->kind == FILE_ENDPOINT)
+        return CAPTURE_REFUSE(out, "has bound an endpoint to a path");
     if (users_others_write(n, task))
         return CAPTURE_REFUSE(out, "has a file in /tmp or /dev/shm that another program has open for writing");
     CAPTURE_RECORD(out, &saved);

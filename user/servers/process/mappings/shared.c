@@ -1,13 +1,9 @@
 /* Where the processes of a node find the Memory behind a file that they map with MAP_SHARED. */
 #include "process.h"
 
-#include <abi/file.h>
-#include <idl/names.h>
-#include <os/service.h>
 #include <os/syscall.h>
 
 #define FILES_MAX 1024u
-#define NAMES_MS  2000u
 
 static struct shared_file {
     uint64_t device, inode;
@@ -35,20 +31,6 @@ static err_t mint_token(const struct shared_file *f, handle_t *token_out)
     return os_handle_mint(server_state.endpoint, BADGE_SHARED | (uint64_t)(f - files), RIGHT_TRANSFER, token_out);
 }
 
-/* For a program of release 0.2 that maps a named object of this node: the Memory that newer programs map too. */
-static bool find_old_memory(const struct request *r, const struct process_shared_in *in, handle_t *memory_out)
-{
-    struct handle_info info = {0};
-    handle_t names;
-    if (r->remote || lookup_for(r, "names", &names))
-        return false;
-    os_handle_info(names, &info);
-    const bool found = in->device == (info.serial << 16 ^ FILE_DEVICE_MEMORY) &&
-                       names_old_memory(names, os_deadline_ms(NAMES_MS), in->inode, memory_out) == E_OK;
-    os_handle_close(names);
-    return found;
-}
-
 err_t serve_shared(struct request *r, const struct process_shared_in *in, struct process_shared_out *out)
 {
     struct shared_file *f = find_or_free(in->device, in->inode);
@@ -62,9 +44,7 @@ err_t serve_shared(struct request *r, const struct process_shared_in *in, struct
     if (err)
         return err;
     if (!f->tokens)
-        *f = (struct shared_file){.device = in->device, .inode = in->inode, .user = caller_user(r)};
-    if (!f->tokens && !find_old_memory(r, in, &f->memory))
-        f->memory = request_take(r, in->fresh);
+        *f = (struct shared_file){in->device, in->inode, request_take(r, in->fresh), .user = caller_user(r)};
     f->tokens++;
     out->token_give = true;
     out->memory = f->memory;

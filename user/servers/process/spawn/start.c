@@ -4,6 +4,7 @@
 #include <base/elf.h>
 #include <os/load.h>
 #include <os/memory.h>
+#include <os/stamp.h>
 #include <os/startup.h>
 #include <os/syscall.h>
 #include <string.h>
@@ -54,7 +55,7 @@ bool bundle_program(const char *path, struct image *image_out)
     if (!bundle_image(path, image_out) || image_out->length < 4 || memcmp(image_out->bytes, "\177ELF", 4) != 0)
         return false;
     const struct elf_source file = elf_in_memory(image_out->bytes, image_out->length);
-    return elf_linux_read(&file, &headers) == E_WRONG_TYPE;
+    return elf_linux_read(&file, &headers) == E_WRONG_TYPE && !os_stamp_refusal(image_out->bytes, image_out->length);
 }
 
 /* What every process of this node has, unless its starter gave something else. Of the cluster it has what it was given:

@@ -1,5 +1,5 @@
-/* Paths as text, for what knows no handles: servers of earlier releases, undo journals of release 0.3, and
- * bound files. A concurrent rename can redirect such a path.
+/* Paths as text, for what knows no handles, such as bound files.
+ * A concurrent rename can redirect such a path.
  *
  * - The resolved part is shorter than ABSOLUTE_BYTES, so its terminator fits. The root has length 0.
  * - The remainder lies within `pending`. A step shortens it or follows one of at most SYMLOOP_MAX links, so a walk
