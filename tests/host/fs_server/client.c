@@ -38,7 +38,6 @@ void expect_error(err_t actual, err_t expected, const char *file, int line)
 /* Like the simulator, it leaves without a check for leaks. */
 static void run_test(struct fs *unused)
 {
-    world.level = TABLES_LEVEL_NOW;
     start_cluster(3, 16u << 20, false);
     OK(make_directory(on(2), "/.jobs"));
     OK(make_directory(on(2), "/.jobs/checkpoints"));

@@ -10,7 +10,6 @@
 #include <os/account_site.h>
 #include <os/service.h>
 #include <os/startup.h>
-#include <shoal/format_level.h>
 #include <shoal/net_mounts.h>
 #include <shoal/network.h>
 #include <sys/stat.h>
@@ -286,7 +285,6 @@ err_t content_memory(struct content *c, uint64_t inode, const struct erofs_data 
 err_t content_grant(const struct content *c, handle_t reply) { return E_OK; }
 void content_add_known(struct content *c, uint32_t user, const struct lookup_entry *entry) { abort(); }
 uint64_t content_lend_table(struct content *c, uint32_t user, handle_t reply, uint64_t *buckets_out) { abort(); }
-bool shoal_level_is_below(uint32_t wanted) { return false; }
 void content_recall(const struct content *c) {}
 err_t lent_write(handle_t reply, uint64_t offset, const void *from, uint64_t bytes) { abort(); }
 

@@ -68,7 +68,7 @@ err_t write_as(struct fs *fs, uint32_t user, const char *path, uint64_t offset, 
 void scenario_reserve(void)
 {
     struct fs_store_row sum;
-    world.level = below(2) ? 3 : TABLES_LEVEL_NOW;
+    world.keeps_format1 = below(2);
     start_cluster(3, 48 * MIB, false);
     limit_all_accounts(QUOTA_NONE);
     EXPECT_ERROR(write_as(on(1), ALICE, "large", 0, 48 * MIB), E_FULL);
@@ -224,11 +224,11 @@ static void limit_after_a_restart(void)
 
 void scenario_quotas(void)
 {
-    world.level = 3;
+    world.keeps_format1 = true;
     start_cluster(4 + (uint32_t)below(3), 64 * MIB, false);
     OK(write_as(on(1), ALICE, "old", 0, MIB));
     expect_usage(on(2), ALICE, MIB, 1);
-    world.level = TABLES_LEVEL_NOW;
+    world.keeps_format1 = false;
     world.keeps_order = true;
     alices_limits[QUOTA_BYTES] = 4 * MIB;
     limit_bytes();

@@ -69,7 +69,6 @@ static void end_unnamed_files(void)
     for (uint32_t i = 0; i < 3; i++) {
         OK(opener_open(on(1 + i), "", OPEN_UNNAMED | OPEN_WRITE, 0600, NO_FENCE, &o[i]));
         OK(opener_write(&o[i], 0, pattern(i, 100000), NO_ORIGIN));
-        EXPECT_ERROR(set_xattr(&o[i], NO_BYTES), E_NOT_SUPPORTED);
     }
     pause_for(3 * NS_PER_S);
     OK(sweep_everywhere(on(1), FS_SCRUB));
@@ -87,7 +86,6 @@ static void end_unnamed_files(void)
 
 void scenario_allocation(void)
 {
-    world.level = LEVEL_XATTRS - 1;
     start_cluster(3, 128 << 20, false);
     write_beside_allocations();
     end_unnamed_files();

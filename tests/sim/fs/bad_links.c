@@ -309,7 +309,7 @@ void scenario_bad_links(void)
     lease_length = leases[below(sizeof leases / sizeof *leases)];
     world.stops_clocks = true;
     world.keeps_order = below(2);
-    world.level = below(4) ? TABLES_LEVEL_NOW : LEVEL_WRITE_TERMS - 1;
+    (void)below(4); /* the kept seeds depend on this draw */
     start_cluster(draw_count(3, 5), 64 << 20, false);
     spawn(NULL, raft_task);
     OK(make_directory(on(1), "d"));

@@ -55,12 +55,12 @@ static void check_files(void)
 
 void scenario_power_cuts(void)
 {
-    world.level = 3;
+    world.keeps_format1 = true;
     start_cluster(1, 8 << 20, false);
     for (uint64_t file = 0; file < FILES; file++)
         write_version(on(1), file);
     for (uint32_t round = 0; round < 2 * ROUNDS; round++) {
-        world.level = round < ROUNDS ? 3 : TABLES_LEVEL_NOW;
+        world.keeps_format1 = round < ROUNDS;
         world.nodes[1].disk.flushes_until_cut = 1 + (uint32_t)below(round % 2 ? 6 : 50);
         if (round % 2) /* the cut comes while it mounts */
             power_on(1);

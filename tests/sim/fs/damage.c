@@ -268,7 +268,7 @@ void scenario_tails(void)
 void scenario_read_errors(void)
 {
     struct slice data = pattern(1, 1 << 20);
-    world.level = below(2) ? TABLES_LEVEL_NOW : 3;
+    world.keeps_format1 = !below(2);
     start_with_samples(3);
     OK(write_file(on(1), "large", 0, data));
     await_health(on(1));
@@ -276,7 +276,7 @@ void scenario_read_errors(void)
     const struct disk *third = &world.nodes[3].disk;
     const uint8_t *at = memmem(third->medium, third->bytes, slice_from(data, 3 * CHUNK_BYTES).at, 64);
     /* Format 1 rewrites a chunk in place, so it stays degraded unless the disk remaps the sector. */
-    const enum sector_fault fault = world.level < LEVEL_STORE_FORMAT2 ? SECTOR_REMAPPED_BY_WRITE : SECTOR_UNREADABLE;
+    const enum sector_fault fault = world.keeps_format1 ? SECTOR_REMAPPED_BY_WRITE : SECTOR_UNREADABLE;
     damage_block(3, (uint64_t)(at - third->medium) / BLOCK_BYTES, fault);
     for (uint32_t failures = 1; failures < 40; failures += 1 + (uint32_t)below(6)) {
         restart_everything();
@@ -594,7 +594,7 @@ void scenario_leaving(void)
 void scenario_last_copy(void)
 {
     struct slice data = pattern(1000, 5000);
-    world.level = 3;
+    world.keeps_format1 = true;
     start_with_samples(3);
     OK(write_file(on(1), "rare", 0, data));
     await_health(on(1));
@@ -624,7 +624,7 @@ void scenario_last_copy(void)
 /* A store of format 1 that was evicted is not erased while a member is down. */
 void scenario_late_erasing(void)
 {
-    world.level = 3;
+    world.keeps_format1 = true;
     start_with_samples(4);
     uint64_t identity = on(4)->drives[0].replica.store->id;
     power_off(4);
@@ -645,7 +645,7 @@ void scenario_late_erasing(void)
 void scenario_erased_spare(void)
 {
     struct fs_store_row sum;
-    world.level = 3;
+    world.keeps_format1 = true;
     start_with_samples(3);
     power_off(3);
     blank_disk(3);

@@ -305,7 +305,7 @@ static void inject_lasting_fault(uint32_t node)
 {
     static bool disk_lost;
     if (ordeal == UPGRADE && below(2)) {
-        world.level = TABLES_LEVEL_NOW;
+        world.keeps_format1 = false;
     } else if (ordeal <= UPGRADE && !disk_lost) {
         power_off(node);
         erase_disk(some_disk(node));
@@ -430,7 +430,7 @@ void scenario_faults(void)
     do
         ordeal = (enum ordeal)below(ORDEALS);
     while ((ordeal == NEARLY_FULL && world.wanted_count > 3) || (ordeal == UPGRADE && world.wanted_count > NODES_MAX));
-    world.level = ordeal == UPGRADE ? 3 : TABLES_LEVEL_NOW;
+    world.keeps_format1 = ordeal == UPGRADE;
     if (ordeal == NEARLY_FULL)
         start_cluster(3, 8 << 20, false);
     else

@@ -1,4 +1,4 @@
-/* A stored partition of each released format must stay readable. Format 1 is converted, unless the level is 3. */
+/* A stored partition of each released format must stay readable. Format 1 is converted, unless the store is to keep it. */
 #include "sim.h"
 #include "store/store.h"
 
@@ -102,7 +102,7 @@ void fixture_check(void)
     }
     OK(volume_open(on(1)));
     pause_for(10 * NS_PER_S);
-    EXPECT(on(1)->drives[0].replica.store->format->version == (world.level < LEVEL_STORE_FORMAT2 ? 1 : 2));
+    EXPECT(on(1)->drives[0].replica.store->format->version == (world.keeps_format1 ? 1 : 2));
     EXPECT(list_names(on(1), "split", &names) == SPLIT_FILES + 1);
     for (uint32_t i = 0; i < SPLIT_FILES; i++)
         expect_file(on(1), split_name(i).text, sample(i + 1));

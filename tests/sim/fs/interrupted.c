@@ -150,53 +150,13 @@ static void rename_task(struct fs *fs)
     acknowledged = path_rename(fs, numbered("from", moved).text, numbered("to", moved).text) == E_OK;
 }
 
-static uint64_t next_record;
-
-/* Release 0.2 takes the registers from the record as it first reads it, which may be pending. */
-static void recover_as_release_2(struct fs *fs)
-{
-    enum { HEAD_BYTES = sizeof(struct record_header) + 1 };
-    uint64_t id = next_record;
-    struct value *first = NULL, *now;
-    for (uint32_t reads = 0; reads < 100 && register_read(fs, id, &now) == E_OK; reads++) {
-        if (!first || !first->payload.bytes)
-            first = now;
-        if (record_type(now) != RECORD_TRANSACTION || !((const uint8_t *)now->payload.at)[HEAD_BYTES - 1])
-            continue;
-        struct slice targets = slice_from(first->payload, HEAD_BYTES);
-        EACH (const struct packed_id, target, targets) {
-            if (record_read(fs, target->id, &first) != E_OK)
-                return;
-        }
-        register_swap(fs, now, NO_BYTES, HOUSEKEEPING, NULL);
-        return;
-    }
-}
-
-static void rename_beside_release_2(void)
-{
-    struct file_attributes attributes;
-    for (moved = 1000; moved < 1010; moved++) {
-        OK(write_file(on(1), numbered("from", moved).text, 0, pattern(moved, 100)));
-        next_record = on(1)->transactions->spare ? on(1)->transactions->spare->id : on(1)->ids->next;
-        spawn(on(2), recover_as_release_2);
-        rename_task(on(1));
-        pause_for(NS_PER_S / 8);
-        EXPECT(acknowledged);
-        OK(path_describe(on(3), numbered("to", moved).text, &attributes));
-    }
-}
-
 /* The server stops at any step of a rename, or lives on and collects garbage while its intents are in place. */
 void scenario_interrupted_renames(void)
 {
     struct file_attributes old, new;
-    world.level = 3;
     start_cluster(3, 16 << 20, false);
     OK(make_directory(on(1), "from"));
     OK(make_directory(on(1), "to"));
-    rename_beside_release_2();
-    world.level = TABLES_LEVEL_NOW;
     for (moved = 0; moved < ROUNDS; moved++) {
         OK(write_file(on(1), numbered("from", moved).text, 0, pattern(moved, 100)));
         acknowledged = false;

@@ -301,26 +301,11 @@ static void long_offer(void)
     array_free(&expected);
 }
 
-static void no_offers_below_their_level(void)
-{
-    begin_case(OPEN_APPEND);
-    start_offer(2, 2, FILE_OFFSET_OWN, text("+"), NO_ORIGIN);
-    start_offer(3, 2, FILE_OFFSET_OWN, text("+"), NO_ORIGIN);
-    await_syncs();
-    EXPECT(!offers_sent && !results[2] && !results[3]);
-    expect_file(on(1), "file", text("first++"));
-    for (uint32_t node = 1; node <= NODES; node++)
-        OK(opener_close(&openers[node]));
-}
-
 void scenario_joint_commits(void)
 {
-    world.level = LEVEL_JOINT_COMMITS - 1;
     start_cluster(NODES, 16 << 20, false);
     world.delay_of = delay_of;
     world.keeps_order = world.forges_permits = true;
-    no_offers_below_their_level();
-    world.level = TABLES_LEVEL_NOW;
     append_once((struct delays){0});
     append_once((struct delays){.offer = DEADLINE_NEVER});
     append_once((struct delays){.verdict = DEADLINE_NEVER});

@@ -168,10 +168,7 @@ static void check_yield(void)
 
 void scenario_kept_states(void)
 {
-    world.level = LEVEL_READ_LEASES - 1;
     start_cluster(3, 24 << 20, false);
-    EXPECT(begin_case() == E_NOT_SUPPORTED);
-    world.level = LEVEL_READ_LEASES;
     check_reaper(0);
     check_reaper(OPEN_TRUNCATE);
     check_yield();

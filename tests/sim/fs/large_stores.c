@@ -121,9 +121,12 @@ void scenario_large_mount(void)
 {
     const bool has_summary = below(2);
     world.server_bytes = 38 * MIB; /* on a node of 128 MiB */
-    world.level = has_summary ? LEVEL_STORE_FORMAT3 : LEVEL_STORE_FORMAT3 - 1;
+    world.keeps_format1 = !has_summary; /* a converted store has none, like one of release 0.4 */
     start_cluster(1, has_summary ? 20000000000000 : 64ull << 30, false);
     OK(write_file(on(1), "file", 0, pattern(1, MIB)));
+    world.keeps_format1 = false;
+    while (store_of(1)->format->version == 1)
+        pause_for(NS_PER_S);
     await_health(on(1));
     EXPECT(store_of(1)->bytes == world.nodes[1].disk.bytes && world.nodes[1].disk.written_bytes < 8 * MIB);
     EXPECT(store_of(1)->v2->super.common.version == (has_summary ? 3u : 2u));

@@ -300,7 +300,7 @@ uint32_t host_node_count(struct fs *fs)
 {
     if (!has_table(fs))
         return 1;
-    return world.seems_large && world.level >= LEVEL_MANY_NODES ? NODES_MAX + 1 : world.count;
+    return world.seems_large ? NODES_MAX + 1 : world.count;
 }
 
 err_t reach_raft(const struct fs *fs)

@@ -1,6 +1,6 @@
 /* Runs seeds, each in a process of its own. The seed also selects the scenario.
  *
- *     fs [--seed FIRST] [--seeds COUNT] [--scenario NAME] [--trace] [--stop] [--fixture FILE|-] [--level N]
+ *     fs [--seed FIRST] [--seeds COUNT] [--scenario NAME] [--trace] [--stop] [--fixture FILE|-] [--keep-format-1]
  *        [--files COUNT] [--numbers plain|sparse|large] [--nodes COUNT] [--lend] [--encrypt] [--messages]
  *
  * The seed also selects the nodes' numbers, unless --numbers does. With `large`, they work as in a large cluster.
@@ -247,6 +247,7 @@ int main(int argc, char **argv)
         world.traces_messages |= !strcmp(argv[i], "--messages");
         world.lends |= !strcmp(argv[i], "--lend");
         world.encrypts |= !strcmp(argv[i], "--encrypt");
+        world.keeps_format1 |= !strcmp(argv[i], "--keep-format-1");
         stop |= !strcmp(argv[i], "--stop");
         if (!strcmp(argv[i - 1], "--seed"))
             seed = strtoull(argv[i], NULL, 10);
@@ -256,8 +257,6 @@ int main(int argc, char **argv)
             numbering = argv[i];
         if (!strcmp(argv[i - 1], "--nodes"))
             world.wanted_count = (uint32_t)strtoul(argv[i], NULL, 10);
-        if (!strcmp(argv[i - 1], "--level"))
-            world.level = (uint32_t)strtoul(argv[i], NULL, 10);
         if (!strcmp(argv[i - 1], "--files"))
             world.files = strtoull(argv[i], NULL, 10);
         if (!strcmp(argv[i - 1], "--fixture"))

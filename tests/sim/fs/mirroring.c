@@ -133,12 +133,10 @@ void scenario_mirrored_disks(void)
 
 static void keep_capacity_after_an_upgrade(void)
 {
-    world.level = LEVEL_MIRRORED_DISKS - 1;
     start_cluster(1, DISK_BYTES, false);
+    OK(mirroring_switch(on(1), false)); /* as in the roster of release 0.5 */
     add_disk(1, DISK_BYTES);
     OK(write_more(5));
-    EXPECT_ERROR(mirroring_switch(on(1), true), E_NOT_SUPPORTED);
-    world.level = LEVEL_MIRRORED_DISKS;
     reboot();
     expect_state(2, 1, FS_HEALTHY);
     OK(write_more(85));

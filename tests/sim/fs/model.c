@@ -73,7 +73,7 @@ static void replace_xattr(struct opener *o, int fd)
     struct vfs_xattr_call get = {0, XATTR_ACTION_GET, "user.a", sizeof "user.a", ours, 0};
     const err_t err = opener_xattr(o, &get, (struct writer){0});
     const ssize_t bytes = fgetxattr(fd, "user.a", theirs, sizeof theirs);
-    if (world.level < LEVEL_XATTRS || (bytes < 0 && errno == ENOTSUP))
+    if (bytes < 0 && errno == ENOTSUP)
         return;
     EXPECT(bytes < 0 ? err == E_NOT_FOUND
                      : !err && bytes == get.result_bytes && !memcmp(ours, theirs, get.result_bytes));
@@ -186,7 +186,7 @@ void scenario_model(void)
 {
     EXPECT(mkdtemp(top) && chdir(top) == 0);
     atexit(remove_host_directory);
-    world.level = below(4) ? TABLES_LEVEL_NOW : 3;
+    world.keeps_format1 = !below(4);
     start_cluster(1 + (uint32_t)below(4), 64 << 20, false);
     for (int step = 1; step <= 900; step++) {
         struct fs *fs = on(1 + (uint32_t)below(world.count));

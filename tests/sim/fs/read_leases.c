@@ -106,14 +106,6 @@ static uint32_t read_tree(uint64_t seed)
     return sent[RPC_READ] + sent[RPC_READ_LEASED];
 }
 
-static void check_level(void)
-{
-    begin_case();
-    EXPECT(look(watched) == 1 && look(other) == 1 && !sent[RPC_READ_LEASED]);
-    world.level = LEVEL_READ_LEASES;
-    pause_for(PATIENCE);
-}
-
 static void check_savings(void)
 {
     OK(make_directory(on(WRITER), "tree"));
@@ -279,12 +271,11 @@ static void check_new_members(void)
 void scenario_read_leases(void)
 {
     world.server_bytes = 16u << 20;
-    world.level = LEVEL_READ_LEASES - 1;
     world.delay_of = delay_of;
     world.nodes[HOLDER].drained = true;
     start_cluster(HOLDER, 24 << 20, false);
     OK(volume_open(on(WRITER)));
-    check_level();
+    pause_for(PATIENCE);
     check_new_members();
     check_savings();
     check_recall();

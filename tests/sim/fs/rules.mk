@@ -7,7 +7,7 @@ FS_SIM_SOURCES := $(FS_CORE) lib/base/crc32c.c lib/base/format.c $(XTS_SOURCES) 
 FS_SIM_OBJECTS := $(FS_SIM_SOURCES:%.c=$(BUILD)/sim/%.o)
 FS_SIM_CFLAGS := $(FS_INCLUDE) $(XTS_INCLUDE) -D_GNU_SOURCE -fno-strict-aliasing
 # The calls that the oracles observe: tests/sim/wrap.h.
-FS_SIM_LDFLAGS = -fuse-ld=lld $(shell sed -n 's/^PROBE(\(.*\));/-Wl,--wrap=\1/p' tests/sim/fs/oracles/*.c)
+FS_SIM_LDFLAGS = -fuse-ld=lld $(shell sed -n 's/^PROBE(\(.*\));/-Wl,--wrap=\1/p' tests/sim/fs/format1.c tests/sim/fs/oracles/*.c)
 HASHRING_SIM := $(BUILD)/sim/hashring
 $(FS_SIM_OBJECTS) $(BUILD)/sim/tests/sim/hashring/balance.o: SIM_CFLAGS += $(FS_SIM_CFLAGS)
 $(FS_SIM_OBJECTS): | $(THIRD)/xxhash/src.stamp
@@ -32,7 +32,7 @@ SIM_TESTS += $(call fs_kept_seeds,faults,567 2258 2741 3254) $(call fs_kept_seed
   $(call fs_kept_seeds,backup,36 92 413829) $(call fs_kept_seeds,snapshot-cut,112) $(call fs_kept_seeds,snapshots,34) $(call fs_kept_seeds,check-across-epochs,5 21 57) \
   $(call fs_kept_seeds,open-files,1 2) $(call fs_kept_seeds,mirror-choice,300821) $(call fs_kept_seeds,disk-faults,411958) \
   $(FS_SIM),--scenario,write-order,--seeds,5 $(FS_SIM),--scenario,unmirror-full-disk,--seeds,4
-SIM_TESTS += $(FS_SIM),--seeds,93 $(FS_FIXTURES:%=$(FS_SIM),--fixture,%) $(FS_SIM),--level,3,--fixture,$(firstword $(FS_FIXTURES)) \
+SIM_TESTS += $(FS_SIM),--seeds,93 $(FS_FIXTURES:%=$(FS_SIM),--fixture,%) $(FS_SIM),--keep-format-1,--fixture,$(firstword $(FS_FIXTURES)) \
   $(HASHRING_SIM),100
 FS_ENCRYPTED := faults mixed snapshot-cut discards scratch
 SIM_TESTS += $(foreach name,$(FS_ENCRYPTED),$(FS_SIM),--encrypt,--scenario,$(name),--seeds,2)

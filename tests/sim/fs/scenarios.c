@@ -40,7 +40,7 @@ void scenario_corruption(void)
 {
     struct slice data = pattern(7, 50000), small = pattern(8, 500);
     struct array read = {0};
-    world.level = below(2) ? TABLES_LEVEL_NOW : 3;
+    world.keeps_format1 = !below(2);
     start_cluster(3, 16 << 20, false);
     OK(write_file(on(1), "small", 0, small));
     for (int i = 0; i < 200; i++) /* moves the small file from the log to the index */
@@ -57,9 +57,9 @@ void scenario_corruption(void)
     uint64_t old_store = store_on(3);
     power_off(3);
     for (uint64_t block = 0; block < 16; block++) /* the superblocks, or the index of format 1 */
-        damage_block(3, block + (world.level < LEVEL_STORE_FORMAT2 ? 1026 : 0), SECTOR_GARBLED);
+        damage_block(3, block + (world.keeps_format1 ? 1026 : 0), SECTOR_GARBLED);
     damage_block(3, 2, SECTOR_GARBLED);
-    if (world.level >= LEVEL_STORE_FORMAT2)
+    if (!world.keeps_format1)
         damage_block(3, world.nodes[3].disk.bytes / BLOCK_BYTES - 1, SECTOR_GARBLED);
     restart_all();
     expect_file(on(3), "small", small);

@@ -149,20 +149,16 @@ void scenario_drained_disk(void)
     expect_all(2);
 }
 
-/* Disks add room, and only nodes add replicas. A second disk waits for the format level. */
+/* Disks add room, and only nodes add replicas. */
 void scenario_few_nodes(void)
 {
     struct fs_store_row sum;
     const uint32_t nodes = 1 + (uint32_t)below(4);
     for (uint32_t node = 1; node <= nodes; node++)
         world.nodes[node].domain = node % 2 ? "a" : "b";
-    world.level = LEVEL_SEVERAL_DISKS - 1;
     start_with_disks(nodes, 1);
     for (uint32_t node = 1; node <= nodes; node++)
         add_disk(node, 64 * MIB);
-    pause_for(MINUTE);
-    EXPECT(on(1)->roster->target.count == nodes && !disk_in(1, 1)->written_bytes);
-    world.level = LEVEL_SEVERAL_DISKS;
     await_stores(2 * nodes);
     const struct fs_status status = status_of(on(1), &sum);
     EXPECT(status.replicas == smaller(nodes, 3) && status.total_bytes > 70 * MIB);

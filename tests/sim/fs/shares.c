@@ -136,10 +136,10 @@ static void allocate_at_once(void)
 void scenario_space_after_upgrade(void)
 {
     world.keeps_order = true;
-    world.level = LEVEL_SHARES - 1;
     start_cluster(3, 64 * MIB, false);
+    OK(volume_open(on(1)));
+    world.has_space_shares = false; /* as release 0.6 has left it */
     OK(write_as(on(1), ALICE, "first", 0, MIB));
-    world.level = LEVEL_SHARES;
     EXPECT_ERROR(write_as(on(1), ALICE, "more", 0, 64 * MIB), E_FULL);
     EXPECT(used_percent() >= 94);
     OK(path_remove(on(1), "more", false));

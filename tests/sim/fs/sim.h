@@ -128,6 +128,7 @@ struct world {
     uint32_t fresh_starts; /* how often the scenario has discarded all data */
     bool may_lose_data;    /* the scenario takes more than the replicas can survive, or changes registers itself */
     bool forges_permits;
+    bool keeps_format1;                /* see format1.c */
     bool encrypts;                     /* the disks */
     bool lends;                        /* programs try their grants first, as libc does */
     uint64_t lent_lookups, lent_reads; /* that have needed no server */

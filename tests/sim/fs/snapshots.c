@@ -43,9 +43,6 @@ static void refuse_bad_requests(void)
     uint32_t epoch;
     EXPECT_ERROR(snapshot_create(on(1), "a/b", FS_SNAPSHOT_MANUAL, &epoch), E_INVALID);
     EXPECT_ERROR(snapshot_create(on(1), "..", FS_SNAPSHOT_MANUAL, &epoch), E_INVALID);
-    world.level = LEVEL_SNAPSHOTS - 1;
-    EXPECT_ERROR(snapshot_create(on(1), "early", FS_SNAPSHOT_MANUAL, &epoch), E_NOT_SUPPORTED);
-    world.level = LEVEL_SNAPSHOTS;
     OK(make_directory(on(1), ".snapshots"));
     EXPECT_ERROR(snapshot_create(on(1), "hidden", FS_SNAPSHOT_MANUAL, &epoch), E_BUSY);
     OK(path_remove(on(1), ".snapshots", true));
@@ -158,7 +155,6 @@ static void reach_the_limit(void)
 
 void scenario_snapshots(void)
 {
-    world.level = LEVEL_SNAPSHOTS - 1;
     start_cluster(3, 32 << 20, false);
     refuse_bad_requests();
     refuse_changes();

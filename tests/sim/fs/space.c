@@ -115,7 +115,7 @@ static void restart_after_cut(uint32_t node)
 void scenario_conversion(void)
 {
     enum { FILES = 40 };
-    world.level = 3;
+    world.keeps_format1 = true;
     start_cluster(1, DISK_BYTES, false);
     OK(make_directory(on(1), "in"));
     for (uint64_t i = 0; i < FILES; i++)
@@ -125,11 +125,11 @@ void scenario_conversion(void)
         fillers++;
     for (uint32_t flushes = 1; on(1)->drives[0].replica.store->format->version == 1; flushes++) {
         EXPECT(flushes < 10);
-        world.level = TABLES_LEVEL_NOW;
+        world.keeps_format1 = false;
         world.nodes[1].disk.flushes_until_cut = flushes;
         for (int i = 0; i < 60 && on(1); i++)
             pause_for(NS_PER_S);
-        world.level = 3;
+        world.keeps_format1 = true;
         restart_after_cut(1);
         for (uint64_t i = 0; i < FILES; i++)
             expect_file(on(1), file_name("file", i).text, pattern(i, 10 + i * i * 50));
@@ -155,7 +155,7 @@ void scenario_conversion_in_turn(void)
 {
     uint32_t absent = 1 + (uint32_t)below(3), writer = 1 + absent % 3;
     bool is_off = below(2);
-    world.level = 3;
+    world.keeps_format1 = true;
     start_cluster(3, DISK_BYTES, false);
     OK(write_file(on(writer), "file", 0, pattern(1, 70000)));
     await_health(on(writer));
@@ -163,7 +163,7 @@ void scenario_conversion_in_turn(void)
         power_off(absent);
     world.nodes[absent].disk.broken = !is_off;
     OK(write_file(on(writer), "missed", 0, pattern(2, 5300)));
-    world.level = TABLES_LEVEL_NOW;
+    world.keeps_format1 = false;
     pause_for(100 * NS_PER_S);
     EXPECT(count_converted() == 0);
     world.nodes[absent].disk.broken = false;

@@ -4,17 +4,12 @@
 #define NODES 4u
 
 static struct opener openers[NODES + 1];
-static bool strips_terms; /* from node 2's requests, as if it ran release 0.7 */
 static uint64_t stalled_until;
 static uint64_t answer_delay, delayed_call; /* of the next permit for node 2 */
 static uint64_t probe_delay;                /* to node 2, which meanwhile gets no recall */
 
 static uint64_t delay_of(uint32_t from, const struct envelope *e)
 {
-    if (from == 2 && e->header.op == RPC_PERMIT && strips_terms)
-        e->body->bytes = offsetof(struct permit_request, term);
-    if (e->node == 2 && e->header.op == RPC_RECALL_PERMITS && e->header.epoch == RECALL_PROBE && strips_terms)
-        return DEADLINE_NEVER; /* that release answers only after its commit */
     if (e->node == 2 && e->header.op == RPC_RECALL_PERMITS && probe_delay)
         return e->header.epoch == RECALL_PROBE ? probe_delay : DEADLINE_NEVER;
     if (from == 2 && e->header.op >= RPC_READ && host_now() < stalled_until)
@@ -388,50 +383,12 @@ static void restart_awaits_slow_writer(bool is_busy)
     end_case("newer");
 }
 
-static void slow_writer_of_earlier_release_is_awaited(void)
-{
-    begin_case(1);
-    strips_terms = true;
-    write_on(2, 0, "older");
-    stalled_until = host_now() + PATIENCE * 3 / 4;
-    const err_t err = opener_write(&openers[3], 0, text("new"), NO_ORIGIN);
-    EXPECT(err == E_IO || (!err && !openers[2].file->commit_at));
-    EXPECT(term_now() == FIRST_TERM);
-    strips_terms = false;
-    (void)opener_sync(&openers[2]);
-    sync_on(3, 0, "later");
-    end_case("later");
-}
-
-/* Release 0.7 replaces an arbiter with one swap, and then recalls the writers. */
-static void arbiter_of_earlier_release_fences_nobody(void)
-{
-    struct inode inode;
-    begin_case(1);
-    restart(1);
-    sync_on(2, 0, "old");
-    write_on(2, 0, "kept");
-    EXPECT(term_now() > FIRST_TERM);
-    OK(path_lookup(on(4), "file", &inode));
-    inode.arbiter = SLICE_OF(on(4)->runs->own);
-    OK(inode_swap(on(4), &inode, UNSEEN, NULL));
-    value_drop(inode.value);
-    OK(opener_sync(&openers[2]));
-    end_case("kept");
-}
-
 void scenario_terms(void)
 {
     static err_t (*const calls[])(struct opener *) = {call_write, call_truncate, call_allocate, call_read,
                                                       call_stat,  call_seek,     call_chmod,    call_lock};
-    world.level = LEVEL_WRITE_TERMS - 1;
     start_cluster(NODES, 16 << 20, false);
     world.delay_of = delay_of;
-    slow_writer_of_earlier_release_is_awaited();
-    arbiter_of_earlier_release_fences_nobody();
-    paused_writer_is_fenced(2, call_write);
-    long_pause_is_not_forgotten(true);
-    world.level = TABLES_LEVEL_NOW;
     for (uint32_t arbiter = 1; arbiter <= 3; arbiter++)
         cut_link_loses_nothing(arbiter);
     for (size_t i = 0; i < sizeof calls / sizeof *calls; i++)

@@ -404,15 +404,18 @@ static void arbiter_is_out_of_reach(void)
 }
 
 /* It has no arbiter until a node writes it. */
-static void file_of_earlier_level(void)
+static void file_of_release_0_6(void)
 {
-    world.level = LEVEL_WRITE_PERMITS - 1;
-    begin_case();
-    write_on(2, 0, "first");
-    OK(opener_sync(&openers[2]));
-    EXPECT(!requests && !openers[2].file->inode.arbiter.bytes);
-    world.level = TABLES_LEVEL_NOW;
+    struct inode inode;
+    OK(write_file(on(1), "file", 0, text("first")));
+    OK(path_lookup(on(1), "file", &inode));
+    inode.arbiter = NO_BYTES;
+    OK(inode_swap(on(1), &inode, UNSEEN, NULL));
+    value_drop(inode.value);
     pause_for(PERMIT_TIME);
+    for (uint32_t node = 1; node <= NODES; node++)
+        open_on(node, 0);
+    EXPECT(!openers[2].file->inode.arbiter.bytes);
     write_on(2, 0, "older");
     write_on(3, 0, "newer");
     OK(opener_sync(&openers[3]));
@@ -423,7 +426,7 @@ void scenario_write_order(void)
 {
     start_cluster(NODES, 16 << 20, false);
     world.delay_of = delay_of;
-    file_of_earlier_level();
+    file_of_release_0_6();
     compare_with_one_machine();
     lone_writer_asks_once();
     separate_parts_stay_buffered();

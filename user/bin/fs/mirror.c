@@ -15,8 +15,6 @@ static const char *explain(err_t err)
         return "that needs the permission `admin`";
     case E_FULL:
         return "the disks lack the space for the copies; delete files or add a disk";
-    case E_NOT_SUPPORTED:
-        return "mirroring needs format level 7; see `upgrade status`";
     default:
         return control_storage_error_text(err);
     }

@@ -55,6 +55,8 @@ static uint64_t read_table(struct mount_table *table)
 /* False: another command has changed it since that revision. */
 static bool write_table(const struct mount_table *table, uint64_t revision)
 {
+    if (shoal_level_is_below(LEVEL_PREVIOUS_RELEASE))
+        errx(1, "an admin must run `upgrade finalize` first");
     const err_t err =
         shoal_put(shoal_cluster(), os_deadline_ms(CALL_MS), MOUNTS_KEY, table->text, table->bytes, revision, NULL);
     if (err && err != E_CONFLICT)
@@ -79,8 +81,6 @@ static void set_site_path(struct mount_record *record, const char *path)
     const char *fault = mount_record_set_site_path(record, path);
     if (fault)
         errx(2, "cannot mount at '%s': %s", path, fault);
-    if (shoal_level_is_below(LEVEL_SITE_PATHS))
-        errx(1, "a site path needs format level %u; see `upgrade status`", LEVEL_SITE_PATHS);
 }
 
 static void store_record(struct mount_record *record)
@@ -246,13 +246,9 @@ static int add_command(char **words, int argc, char **argv)
     const char *name = p.operands[0], *source = p.operands[1], *fault = mount_record_begin(&probe.record, name, source);
     if (fault)
         errx(2, "cannot mount '%s' as '%s': %s", source, name, fault);
-    if (shoal_level_is_below(LEVEL_MOUNTS))
-        errx(1, "NFS mounts need format level %u; see `upgrade status`", LEVEL_MOUNTS);
     probe.record.flags = is_read_only ? NET_MOUNT_READ_ONLY : 0;
     if (site_path)
         set_site_path(&probe.record, site_path);
-    if (has_cluster_locks && shoal_level_is_below(LEVEL_CLUSTER_LOCKS))
-        errx(1, "--cluster-locks needs format level %u; see `upgrade status`", LEVEL_CLUSTER_LOCKS);
     if (has_cluster_locks)
         probe.record.flags |= NET_MOUNT_CLUSTER_LOCKS;
     store_record(&probe.record);

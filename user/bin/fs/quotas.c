@@ -114,8 +114,6 @@ static void set_limit(uint32_t user, enum quota_resource resource, uint64_t limi
         err = quotas_set(file_server(), DEADLINE_NEVER, user, resource, limit, cluster);
     if (err == E_NO_RIGHT)
         errx(1, "setting a quota needs the permission `admin`");
-    if (err == E_NOT_SUPPORTED)
-        errx(1, "%s need `upgrade finalize`", limit == QUOTA_SHARE ? "shares" : "quotas");
     if (err == E_FULL)
         errx(1, "the cluster's tables are full");
     if (err)

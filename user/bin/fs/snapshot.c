@@ -27,8 +27,6 @@ static const char *explain(err_t err)
     switch (err) {
     case E_NO_RIGHT:
         return "changing snapshots needs the permission `admin`";
-    case E_NOT_SUPPORTED:
-        return "snapshots need format level 6; see `upgrade status`";
     case E_BUSY:
         return "the file " DIRECTORY " would hide the snapshots; rename it";
     case E_FULL:

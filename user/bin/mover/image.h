@@ -45,17 +45,17 @@ enum record_kind {
     RECORD_SET_WATCHES, /* of a set: some struct saved_watch */
     RECORD_CONNECTION,  /* version 2. Of an endpoint in place of RECORD_SOCKET, or of a listener: saved_connection */
     RECORD_DATA_FILE,   /* version 2. Of an endpoint of /data, in place of RECORD_FILE: struct data_file */
-    RECORD_XATTRS,      /* from LEVEL_XATTRS on. Of a node: a set of abi/xattr.h */
-    RECORD_QUEUE_WATCH, /* level 6. Of an inotify queue: the used part of a struct saved_queue_watch */
-    RECORD_PROXY,       /* level 6. Of an open file or a socket: struct file_attributes of its name in /data, or
-                           from level 9 on struct saved_net_proxy */
-    RECORD_PACKETS,     /* level 7. Of a pipe: all its struct pipe_packet */
-    RECORD_SENDER,      /* level 7. Of a socket: struct saved_sender */
-    RECORD_NET_FILE,    /* level 9. Of an endpoint of an NFS mount, in place of RECORD_FILE: struct saved_net_file */
-    RECORD_IDENTITY,    /* level 9. Of a member of a job: struct member_identity */
-    RECORD_UNSENT,      /* level 9. Of a stream between members: the bytes that its peer may lack */
+    RECORD_XATTRS,      /* of a node: a set of abi/xattr.h */
+    RECORD_QUEUE_WATCH, /* of an inotify queue: the used part of a struct saved_queue_watch */
+    RECORD_PROXY,       /* of an open file or a socket: struct file_attributes of its name in /data, or
+                           struct saved_net_proxy */
+    RECORD_PACKETS,     /* of a pipe: all its struct pipe_packet */
+    RECORD_SENDER,      /* of a socket: struct saved_sender */
+    RECORD_NET_FILE,    /* of an endpoint of an NFS mount, in place of RECORD_FILE: struct saved_net_file */
+    RECORD_IDENTITY,    /* of a member of a job: struct member_identity */
+    RECORD_UNSENT,      /* of a stream between members: the bytes that its peer may lack */
     RECORD_ALLOCATION,  /* version 3. A uint32_t: the member's, whose log it continues */
-    RECORD_TERMINAL,    /* level 9. Of a side of a pseudo-terminal: struct saved_terminal. A master has RECORD_BYTES */
+    RECORD_TERMINAL,    /* of a side of a pseudo-terminal: struct saved_terminal. A master has RECORD_BYTES */
     RECORD_KINDS
 };
 
@@ -94,7 +94,7 @@ enum memory_role {
     MEMORY_PINNED,  /* an IPC buffer */
     MEMORY_OF_NODE, /* shared mappings of one of the task's files show it */
     MEMORY_OF_DATA, /* version 2: those of a file in /data */
-    MEMORY_OF_NET   /* level 9: those of a file on NFS, which cannot store */
+    MEMORY_OF_NET   /* those of a file on NFS, which cannot store */
 };
 
 struct memory_record {
@@ -112,11 +112,11 @@ enum server_kind {
     TO_ERRORS,
     TO_CLUSTER,
     TO_REGISTRATION,
-    TO_TERMINALS, /* from level 9 on */
+    TO_TERMINALS,
     SERVERS
 };
 
-/* From LEVEL_MOUNTS on, a server can also be the client of an NFS mount: this plus the mount's number. */
+/* A server can also be the client of an NFS mount: this plus the mount's number. */
 #define TO_FIRST_MOUNT 0x100u
 
 struct endpoint_record {

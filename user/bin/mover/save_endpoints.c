@@ -52,10 +52,7 @@ static void save_pipe(const struct object *o, const struct saved_file *file)
     if (!found)
         save_all(o, SAVED_BYTES, RECORD_BYTES, ID_PIPE + file->pipe);
     struct answer packets;
-    const bool has_packets = !found && server_save(o->copy, (enum saved_kind)SAVED_PACKETS, mover.task, 0, &packets);
-    if (mover.level < LEVEL_LINUX_STATE && (has_packets || file->flags & OPEN_DIRECT))
-        refuse("has a packet pipe, which needs format level 7");
-    if (has_packets)
+    if (!found && server_save(o->copy, (enum saved_kind)SAVED_PACKETS, mover.task, 0, &packets))
         image_add(RECORD_PACKETS, ID_PIPE + file->pipe, packets.record, packets.bytes);
     map_set(&pipe_ends, file->pipe, 0, file->ends);
     map_set(&pipe_ends_found, file->pipe, 0, found + 1);
@@ -64,17 +61,12 @@ static void save_pipe(const struct object *o, const struct saved_file *file)
 static void save_proxy(const struct object *o, handle_t asked, uint64_t socket)
 {
     struct answer a;
-    if (!server_save(asked, (enum saved_kind)SAVED_PROXY, socket, 0, &a))
-        return;
-    if (a.bytes == sizeof(struct saved_net_proxy) && mover.level < LEVEL_SAVED_NFS)
-        refuse("uses a named pipe or a socket on NFS, which needs format level 9");
-    image_add(RECORD_PROXY, o->id, a.record, a.bytes);
+    if (server_save(asked, (enum saved_kind)SAVED_PROXY, socket, 0, &a))
+        image_add(RECORD_PROXY, o->id, a.record, a.bytes);
 }
 
 static void save_queue(const struct object *o)
 {
-    if (mover.level < LEVEL_SAVED_WATCHES)
-        refuse("uses inotify, which a checkpoint holds only from format level 6 on");
     save_all(o, (enum saved_kind)SAVED_QUEUE_WATCH, RECORD_QUEUE_WATCH, o->id);
     save_all(o, (enum saved_kind)SAVED_QUEUE, RECORD_BYTES, o->id);
 }
@@ -155,18 +147,8 @@ static void save_xattrs(const struct saved_node *node, handle_t file)
     uint32_t bytes;
     must(file_xattr(file, DEADLINE_NEVER, XATTR_ACTION_SAVE, "", 0, set, sizeof set, &bytes),
          "read a file of the task");
-    if (bytes && mover.level < LEVEL_XATTRS)
-        refuse("has a file with extended attributes, %.80s, which needs format level 6", node->path);
     if (bytes)
         image_add(RECORD_XATTRS, ID_NODE + node->id, set, bytes);
-}
-
-/* Release 0.5 has no seals. A file that only allows them moves as it did there. */
-static void omit_seals(struct saved_node *node)
-{
-    if (node->reference >> SAVED_SEALS_SHIFT & SEALS_ALL)
-        refuse("has a file with seals, which needs format level 7");
-    node->reference &= ~SAVED_SEALS_MASK;
 }
 
 /* The new node holds a direct move's files in memory until the restore. */
@@ -195,8 +177,6 @@ void nodes_save(bool with_records, bool with_contents)
         uint32_t length;
         if (!is_readable(&node->attributes))
             refuse("has a file of another user, %.80s, that its owner may not read", node->path);
-        if (mover.level < LEVEL_LINUX_STATE && node->attributes.kind == FILE_REGULAR)
-            omit_seals(node);
         if (mover.stream && !capture.final && !map_get(&saved, id, 0))
             check_spilled(node, &spilled_bytes);
         if (with_records)
@@ -255,8 +235,7 @@ static uint64_t save_socket(const struct object *o)
         do
             image_add(RECORD_MESSAGE, o->id, message.record, message.bytes);
         while (server_save(o->copy, SAVED_MESSAGE, number, message.next, &message));
-        if (mover.level >= LEVEL_LINUX_STATE &&
-            server_save(o->copy, (enum saved_kind)SAVED_SENDER, number, 0, &message))
+        if (            server_save(o->copy, (enum saved_kind)SAVED_SENDER, number, 0, &message))
             image_add(RECORD_SENDER, o->id, message.record, message.bytes);
     }
     return a.next;
@@ -328,7 +307,7 @@ static void save_endpoint(const struct object *o)
     const bool is_service = has_objects ? !badge || badge & BADGE_USER_ROLE : server != TO_PROCESSES;
     if (server == SERVERS && nfs_endpoint_save(o))
         return;
-    if (server == SERVERS || (server == TO_TERMINALS && mover.level < LEVEL_SAVED_TERMINALS))
+    if (server == SERVERS)
         refuse_endpoint(o);
     const struct endpoint_record record = {server, is_service, badge, is_service ? 0 : save_object_of(o, server)};
     IMAGE_ADD(RECORD_ENDPOINT, o->id, &record);

@@ -195,7 +195,7 @@ static enum memory_role role_of(const struct object *o)
     if (o->info.memory.flags & MEMORY_DMA)
         refuse("has memory for a device");
     if (is_shared && o->has_live_view && !(o->info.traits & TRAIT_SEALED))
-        refuse("shares a mapping with a process outside the task, or maps /data with the SDK of an older release");
+        refuse("shares a mapping with a process outside the task, or maps /data with the SDK of release 0.3");
     if (is_shared && o->has_handle && (!(o->info.traits & TRAIT_SEALED) || o->info.memory.bytes > WHOLE_BYTES_MAX))
         try_again("has a handle to memory that is not its own"); /* as while it maps a file or loads a program */
     return is_foreign && (o->info.traits & TRAIT_SEALED || !(o->has_handle || o->has_live_view)) ? MEMORY_FIXED

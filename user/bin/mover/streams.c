@@ -124,7 +124,7 @@ void streams_begin(void)
     struct answer a;
     const struct saved_stream *closed = (const void *)a.record;
     checksum = 0;
-    if (mover.level < LEVEL_MEMBERS || !net())
+    if (!net())
         return;
     if (!server_save(net(), (enum saved_kind)SAVED_IDENTITY, mover.task, 0, &a)) {
         if (has_senders)

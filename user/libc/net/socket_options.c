@@ -1,12 +1,10 @@
 /* getsockopt and setsockopt: a table from POSIX options to the network server's settings. */
 #define _GNU_SOURCE
-#include <base/levels.h>
 #include <errno.h>
 #include <idl/socket.h>
 #include <netinet/in.h>
 #include <netinet/ip.h>
 #include <netinet/tcp.h>
-#include <shoal/format_level.h>
 #include <string.h>
 #include <sys/param.h>
 #include <sys/time.h>
@@ -165,8 +163,6 @@ int setsockopt(int fd, int level, int option, const void *value, socklen_t lengt
     struct open_file *file = socket_of(fd);
     if (!file)
         return -1;
-    if (level == SOL_SOCKET && option == SO_PASSCRED && shoal_level_is_below(LEVEL_LINUX_STATE))
-        known = NULL;
     return socket_finish(file, known ? set(file, known, value, length) : ENOPROTOOPT);
 }
 

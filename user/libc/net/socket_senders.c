@@ -2,10 +2,8 @@
  * A receiver relies on the network server for the owner and the ids, and on the process server for the pid. */
 #define _GNU_SOURCE
 #include <abi/roles.h>
-#include <base/levels.h>
 #include <errno.h>
 #include <os/syscall.h>
-#include <shoal/format_level.h>
 #include <shoal/network.h>
 #include <shoal/process_state.h>
 #include <shoal/runtime.h>
@@ -35,7 +33,7 @@ static int import_sender(const struct cmsghdr *c, struct socket_sender *sender_o
 {
     const struct inherited_user *own = shoal_inherited_user();
     struct ucred said;
-    if (c->cmsg_len != CMSG_LEN(sizeof said) || shoal_level_is_below(LEVEL_LINUX_STATE))
+    if (c->cmsg_len != CMSG_LEN(sizeof said))
         return EINVAL;
     memcpy(&said, CMSG_DATA(c), sizeof said);
     if (said.uid == (uid_t)-1 || said.gid == (gid_t)-1)

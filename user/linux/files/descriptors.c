@@ -1,12 +1,10 @@
 /* Duplicating, closing and locking descriptors, their flags, and the runtime's notes about them. */
 #include <abi/file.h>
-#include <base/levels.h>
 #include <fcntl.h>
 #include <idl/sealing.h>
 #include <os/syscall.h>
 #include <shoal/fd.h>
 #include <shoal/files.h>
-#include <shoal/format_level.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/file.h>
@@ -262,8 +260,6 @@ static long control_seals(int fd, bool adds, uint32_t added)
     uint32_t seals = 0;
     if (!shoal_fd_allows(fd, F_OK))
         return -EBADF;
-    if (shoal_level_is_below(LEVEL_LINUX_STATE))
-        return -EINVAL;
     if (adds && !shoal_fd_allows(fd, W_OK))
         return -EPERM;
     const handle_t file = shoal_fd_handle(fd);

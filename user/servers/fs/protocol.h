@@ -13,11 +13,11 @@
 #define SCAN_BATCH       32u
 
 /* As the `err` of RPC_PUT or RPC_VERIFY: it yields to other requests, and gets E_AGAIN if too many such wait. The chunk
- * is durable only after an answer to another request about it. Release 0.4 ignores this. */
+ * is durable only after an answer to another request about it. */
 #define IN_BACKGROUND E_BUSY
-/* As the `err` of RPC_PUT: it is no repair. Release 0.5 lets a repair overwrite scratch files. */
+/* As the `err` of RPC_PUT: it is no repair. */
 #define AS_GROWTH E_FULL
-/* As the `err` of an accept: its sender also waits for the accept before it. Release 0.5 ignores this. */
+/* As the `err` of an accept: its sender also waits for the accept before it. */
 #define IN_SAME_STEP E_EXISTS
 
 /* Each line: request body -> reply body. */
@@ -25,13 +25,13 @@ enum rpc_op {
     RPC_REPLY = 0,
     /* Served by any server. */
     RPC_ROSTER = 1,  /* an encoded roster -> nothing */
-    RPC_IS_OPEN = 2, /* inode ids -> those that are open on the node. `epoch`: enum open_query, which release 0.3
-                      * ignores. `object`: the task for which it asks */
+    RPC_IS_OPEN = 2, /* inode ids -> those that are open on the node. `epoch`: enum open_query.
+                      * `object`: the task for which it asks */
     RPC_SWEEP = 3,   /* a roster or nothing. `object`: enum fs_activity; FS_IDLE: repair once all are up.
-                      * `epoch`: enum sweep_kind, which says more; 0 from release 0.2 */
+                      * `epoch`: enum sweep_kind, which says more */
     RPC_REPORT = 4, /* the caller's roster -> struct report, what `epoch` names as an enum report_trailer. It is for the
                      * named store, or else for the drive `object` */
-    RPC_LOW_SPACE = 5, /* not answered. `object`: enum space_warning. Release 0.4 ignores it */
+    RPC_LOW_SPACE = 5, /* not answered. `object`: enum space_warning */
     RPC_RECALL = 6,    /* a serial; not answered. It ends the read lease on `object`; see quorum/read_leases.c */
     RPC_RELEASE = 7,   /* not answered. `object`: the serial of a recall that was served */
     RPC_RECALL_KEPT_STATES =
@@ -47,8 +47,7 @@ enum rpc_op {
                      * Or, not answered, the call of such a request: its server leaves. With 0 for the call, the
                      * server passes this keeper over */
     /* Served by the named store in the named epoch. In another epoch: E_STALE_FENCE and the server's roster.
-     * A register gives E_BUSY while it is in doubt, and E_CORRUPT with its acceptor if its value is unreadable.
-     * Release 0.2 answers operations 22 to 25 and from 48 on with E_NOT_SUPPORTED. */
+     * A register gives E_BUSY while it is in doubt, and E_CORRUPT with its acceptor if its value is unreadable. */
     RPC_READ = 16,           /* a known ballot -> struct paxos_acceptor, the value unless it has that ballot */
     RPC_PREPARE = 17,        /* ballot -> struct paxos_acceptor, the value; or E_CONFLICT and the acceptor */
     RPC_ACCEPT = 18,         /* ballot, value -> struct paxos_acceptor, also with E_CONFLICT */
@@ -71,12 +70,11 @@ enum rpc_op {
     RPC_LIST = 49,        /* local; struct selection -> struct listed */
     RPC_SYNC = 50,        /* local; makes the store's state durable */
     RPC_UPGRADE = 51,     /* local, in any epoch; converts the store to format 2 */
-    RPC_USAGE = 52,       /* struct user_range, stores -> struct charge; E_AGAIN while it counts. From release 0.5 on */
+    RPC_USAGE = 52,       /* struct user_range, stores -> struct charge; E_AGAIN while it counts */
     RPC_NOTES = 53,       /* local; struct pass_notes -> nothing, as RPC_SYNC. Or nothing -> the stored ones */
     RPC_DRAIN = 54        /* in any epoch; `object`: whether the store is to leave the roster */
 };
 
-/* Releases before 0.7 take both for the first. That costs them a survey, which finds room. */
 enum space_warning {
     SPACE_IS_LOW,    /* see files/accounts/reserve.c */
     SPACE_IS_CROWDED /* see files/accounts/space_share.c */
@@ -86,11 +84,8 @@ enum open_query {
     QUERY_OPEN = 0,
     QUERY_USED = 1,           /* only those that others than the task use; see files/uses.h */
     QUERY_USED_OR_RETIRE = 2, /* the same, and the rest are retired */
-    QUERY_AFTER_CLOSES =
-        3 /* as QUERY_USED for one inode, but late; see server/requests/serve_locks.c. Release 0.4 does not wait */
-    ,
-    QUERY_REMOVALS =
-        4 /* the item, if the payer `object` has removals; see files/accounts/removals.h. Release 0.7 finds none */
+    QUERY_AFTER_CLOSES = 3,   /* as QUERY_USED for one inode, but late; see server/requests/serve_locks.c */
+    QUERY_REMOVALS = 4        /* the item, if the payer `object` has removals; see files/accounts/removals.h */
 };
 
 enum sweep_kind {

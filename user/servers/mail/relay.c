@@ -3,7 +3,6 @@
 #include "access.h"
 #include "credentials/enrolment.h"
 
-#include <base/levels.h>
 #include <os/account.h>
 #include <stdlib.h>
 #include <string.h>
@@ -74,7 +73,7 @@ err_t relay_store(struct control *c, const struct relay *given)
 {
     struct relay relay = *given;
     const char **const fields[] = FIELDS_OF(&relay);
-    err_t err = enrolment_require_level(c, LEVEL_MAIL, "mail");
+    err_t err = enrolment_require_finalized(c);
     if (err)
         return err;
     err = store_fields(c, RELAY_SETTINGS_KEY, fields, COUNT_OF(fields));

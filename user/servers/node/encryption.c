@@ -66,8 +66,7 @@ err_t encryption_handle_convert(struct request *r, const struct node_encrypt_in 
 {
     const void *rows;
     uint32_t level, bytes;
-    /* The caller's kernel guards the offer, and those of earlier releases do not. */
-    if (r->badge != BADGE_ADMIN || control_level_read(shoal_cluster(), &level) || level < LEVEL_ENCRYPTION)
+    if (r->badge != BADGE_ADMIN || control_level_read(shoal_cluster(), &level) || level < LEVEL_PREVIOUS_RELEASE)
         return E_NO_RIGHT;
     if (log_disk.is_due || shutdown_has_begun())
         return E_BUSY;

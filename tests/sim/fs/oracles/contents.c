@@ -35,9 +35,9 @@ struct byte_change {
 static uint64_t permits_from_at; /* before that, a server may write without a permit */
 static bool are_times_set;
 
-void contents_note_level(void)
+void contents_note_forgery(void)
 {
-    if (world.level < LEVEL_WRITE_PERMITS || world.forges_permits)
+    if (world.forges_permits)
         permits_from_at = true_now() + PATIENCE;
 }
 
@@ -319,7 +319,7 @@ void contents_note_position(const struct observed_opener *opener, uint64_t posit
         c->told_end = position;
         if (is_placed(c))
             check_told_end(c);
-        else if (c->confirmed != NO_MOMENT && world.level >= LEVEL_PLACEMENTS)
+        else if (c->confirmed != NO_MOMENT)
             violated("after an append, the offset is the end of that record", "node %u guesses it", c->server->node);
     }
 }

@@ -87,7 +87,7 @@ void contents_check_read(const struct observed_opener *reader, struct observed_c
 void contents_check_size(struct observed_file *file, struct observed_call call, uint64_t bytes, bool sees_unsynced);
 void contents_note_position(const struct observed_opener *opener, uint64_t position); /* after its append */
 void contents_check_times(struct observed_file *file, struct observed_call call, const struct file_attributes *found);
-void contents_note_level(void);
+void contents_note_forgery(void);
 void contents_note_setting_of_times(uint32_t which); /* of a file that is not known */
 
 /* names.c */

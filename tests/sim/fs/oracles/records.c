@@ -33,7 +33,7 @@ void violated(const char *sentence, const char *format, ...)
 
 struct observed_call call_begin(struct fs *fs)
 {
-    contents_note_level();
+    contents_note_forgery();
     return (struct observed_call){fs, moment_now(), true_now()};
 }
 

@@ -1,7 +1,7 @@
 /* "A call fails only if its node cannot reach a majority", and the sentences about how long things take.
  *
  * A node *serves* another if it runs, its stores vote, and their link is not cut. A store does not vote while it is not
- * mounted or doubts a register, since it may have forgotten its votes. Below LEVEL_PROXY_MARKS it must reach Raft.
+ * mounted or doubts a register, since it may have forgotten its votes.
  * A node is *in trouble* while it is off, paused, cut off from Raft or without a lease, or while more than one node
  * with a store does not serve it. So are all nodes while their connections break at random. A node is *slowed* while
  * it is in trouble, or needs a slow or lossy link for a majority, as all do while any message may be late. Its calls
@@ -46,7 +46,7 @@ static bool is_running(uint32_t node)
 static bool works(uint32_t node)
 {
     const struct node *n = &world.nodes[node];
-    if (!is_running(node) || n->isolated || (n->lacks_raft && world.level < LEVEL_PROXY_MARKS))
+    if (!is_running(node) || n->isolated)
         return false;
     for (uint32_t drive = 0; drive <= n->more_count; drive++) {
         const struct disk *disk = disk_in(node, drive);

@@ -56,8 +56,6 @@ static void save_file(const struct object *o, uint32_t number)
     if (nfs_is_silent(err))
         refuse_for_server(number);
     must(err, "save a file that it has open on NFS");
-    if (mover.level < LEVEL_SAVED_NFS)
-        refuse("uses %s, and an open file or directory on NFS needs format level 9", nfs_path_text(number, &saved));
     if (obstacle[0])
         refuse("has %s open, %s", nfs_path_text(number, &saved), obstacle);
     require_own(o, "shares an open file with a process outside the task");
@@ -73,9 +71,6 @@ bool nfs_endpoint_save(const struct object *o)
     struct nfs_mount mount;
     if (o->info.traits & TRAIT_REMOTE || !nfs_identify(o->copy, &mount))
         return false;
-    /* Release 0.7 records a task's use of a writable mount only when the task asks for the client. */
-    if (mover.level < LEVEL_SAVED_NFS && mover.journaled && !(mount.flags & NET_MOUNT_READ_ONLY))
-        refuse("has used " NET_DIRECTORY "/%s, and its checkpoints then need format level 9", nfs_name(mount.number));
     if (!is_client)
         save_file(o, mount.number);
     IMAGE_ADD(RECORD_ENDPOINT, o->id, (&(struct endpoint_record){TO_FIRST_MOUNT + mount.number, is_client, badge, 0}));

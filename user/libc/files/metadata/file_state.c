@@ -1,7 +1,6 @@
 /* State of an open file that its server keeps: length, locks, the append flag and uncommitted data. */
 #include <abi/directory.h>
 #include <abi/net_mounts.h>
-#include <base/levels.h>
 #include <fcntl.h>
 #include <idl/file.h>
 #include <idl/fs.h>
@@ -11,7 +10,6 @@
 #include <os/syscall.h>
 #include <shoal/fd.h>
 #include <shoal/files.h>
-#include <shoal/format_level.h>
 #include <shoal/runtime_files.h>
 #include <signal.h>
 #include <stdckdint.h>
@@ -238,8 +236,6 @@ int file_set_append(struct open_file *file, bool append)
 static int set_packets(const struct open_file *pipe, bool on)
 {
     uint32_t flags = 0;
-    if (shoal_level_is_below(LEVEL_LINUX_STATE))
-        return libc_fail(EINVAL);
     const err_t err = file_flags(pipe->handle, DEADLINE_NEVER, OPEN_DIRECT, on ? OPEN_DIRECT : 0, &flags);
     if (err || (on && !(flags & OPEN_DIRECT)))
         return libc_fail(err == E_NO_MEMORY ? ENOMEM : EINVAL);

@@ -2,7 +2,6 @@
  * - Those for a relative or long path, or for one that ends in a symbolic link or passes an absolute one.
  * - Those that carry chosen ids, as access does.
  * - Those of a layer that has had an inotify watch, and those of a build.
- * - Those below format level 8, where a task may move to a node that cannot open a known file.
  * - The first few of each process, since a short program would gain less than the grant costs. */
 #include "known_paths.h"
 

@@ -1,10 +1,8 @@
 /* inotify: a queue in the names server of this node. A watch is added through the server of its path. */
-#include <base/levels.h>
 #include <fcntl.h>
 #include <idl/inotify.h>
 #include <idl/inotify_codec.h>
 #include <os/syscall.h>
-#include <shoal/format_level.h>
 #include <sys/inotify.h>
 #include <unistd.h>
 
@@ -23,18 +21,13 @@ struct watching {
 int inotify_init1(int flags)
 {
     handle_t queue;
-    bool is_movable;
     if (flags & ~(IN_NONBLOCK | IN_CLOEXEC))
         return libc_fail(EINVAL);
-    const err_t err = inotify_create(mount_local_names(), DEADLINE_NEVER, &is_movable, &queue);
+    const err_t err = inotify_create(mount_local_names(), DEADLINE_NEVER, NULL, &queue);
     if (err) {
         if (err == E_FULL)
             return libc_fail(ENFILE);
         return libc_result(err);
-    }
-    if (is_movable && shoal_level_is_below(LEVEL_SPECIAL_FILES)) {
-        os_handle_close(queue);
-        return libc_fail(ENOSYS);
     }
     return fd_open(queue, FILE_COUNTER, O_RDONLY | flags, 0);
 }

@@ -16,7 +16,7 @@ err_t os_account_id(handle_t cluster, const char *name, uint32_t *user_out);
 bool os_account_is_removed(handle_t cluster, uint32_t user);
 bool os_account_is_stopped(handle_t cluster, uint32_t user); /* the same, with --stop */
 
-/* The cluster key that says so, from LEVEL_RECOVERY on. Its value is empty without --stop. */
+/* The cluster key that says so. Its value is empty without --stop. */
 #define ACCOUNT_STOPPED           "stopped"
 #define ACCOUNT_REMOVED_KEYS      ".shoal/accounts/removed/"
 #define ACCOUNT_REMOVED_KEY_BYTES (sizeof ACCOUNT_REMOVED_KEYS + 10)

@@ -14,7 +14,7 @@
 #define GROUP_CACHE_MS     100u /* for which a server may rely on a membership that it has read */
 #define GROUP_HOMES        "/data/groups"
 
-/* Cluster keys, from LEVEL_GROUPS on. They lie where the file server can read them. Numbers are decimal. */
+/* Cluster keys. They lie where the file server can read them. Numbers are decimal. */
 #define GROUP_KEYS      ".shoal/fs/groups/"
 #define GROUP_ID_KEYS   GROUP_KEYS "id/"   /* a group's id under its name */
 #define GROUP_NAME_KEYS GROUP_KEYS "name/" /* its name under its id; a deleted group leaves an empty one */

@@ -12,7 +12,7 @@
 
 #define ACCOUNT_HOME_BYTES 256u /* with the terminator */
 
-/* Cluster keys, from LEVEL_SITE_IDS on. Numbers are decimal. A user is an account, or OWNER_ADMIN. A group is one of
+/* Cluster keys. Numbers are decimal. A user is an account, or OWNER_ADMIN. A group is one of
  * os/account_groups.h, or an account's private group, which has the account's id. */
 #define SITE_KEYS       ".shoal/accounts/site/"
 #define SITE_USER_KEYS  SITE_KEYS "user/"  /* "UID GID IMPORTED HOME" under a user's id; HOME may be empty */

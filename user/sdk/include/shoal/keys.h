@@ -9,7 +9,7 @@
 
 #define SHOAL_KEY_MAX         255u   /* bytes of a key's name */
 #define SHOAL_VALUE_MAX       3800u  /* bytes of a value in transactions, appends and watches */
-#define SHOAL_LARGE_VALUE_MAX 65536u /* for the calls below; E_NOT_SUPPORTED before format level 3 */
+#define SHOAL_LARGE_VALUE_MAX 65536u /* for the calls below */
 #define SHOAL_SEQUENCE_DIGITS 12u    /* what a sequence key has behind its prefix */
 
 #define SHOAL_ANY_REVISION UINT64_MAX /* whatever the key is now */

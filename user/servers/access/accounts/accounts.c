@@ -3,8 +3,8 @@
  * Each step can be repeated, and the credential is stored last. */
 #include "accounts.h"
 #include "credentials/credentials.h"
+#include "credentials/enrolment.h"
 
-#include <base/levels.h>
 #include <base/try.h>
 #include <control/cluster.h>
 #include <dirent.h>
@@ -200,15 +200,10 @@ bool account_name_is_reserved(const char *name)
 
 static err_t may_create(struct control *c, const char *name)
 {
-    uint32_t level;
     if (account_name_is_reserved(name))
         return control_fail(c, E_INVALID,
                             "an account's name cannot be root, admin, user or a number, or begin with a dot");
-    err_t err = result(c, control_level_read(c->cluster, &level));
-    if (!err && level < ACCOUNTS_LEVEL)
-        return control_fail(c, E_CONFLICT, "accounts need format level %u; run `upgrade finalize` first",
-                            ACCOUNTS_LEVEL);
-    return err;
+    return enrolment_require_finalized(c);
 }
 
 err_t account_find(struct control *c, const char *name, uint32_t *id_out)

@@ -13,7 +13,6 @@
 #include "site_records.h"
 
 #include <abi/quotas.h>
-#include <base/levels.h>
 #include <base/try.h>
 #include <control/cluster.h>
 #include <control/processes.h>
@@ -286,18 +285,11 @@ err_t group_remove(struct control *c, const char *name, char *const *accounts)
 
 static err_t may_create(struct control *c, const char *name)
 {
-    uint32_t level;
-    err_t err = enrolment_set_name(c, name, &(struct identity){0});
-    if (!err && account_name_is_reserved(name))
+    TRY(enrolment_set_name(c, name, &(struct identity){0}));
+    if (account_name_is_reserved(name))
         return control_fail(c, E_INVALID,
                             "a group's name cannot be root, admin, user or a number, or begin with a dot");
-    if (!err)
-        err = result(c, control_level_read(c->cluster, &level));
-    if (err)
-        return err;
-    if (level < LEVEL_GROUPS)
-        return control_fail(c, E_CONFLICT, "groups need format level %u; run `upgrade finalize` first", LEVEL_GROUPS);
-    return E_OK;
+    return enrolment_require_finalized(c);
 }
 
 /* Ends the comparisons of the transaction, and makes it give the name to the id. */

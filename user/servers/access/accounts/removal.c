@@ -8,7 +8,6 @@
 
 #include <abi/signal.h>
 #include <base/assert.h>
-#include <base/levels.h>
 #include <base/try.h>
 #include <control/cluster.h>
 #include <control/jobs.h>
@@ -32,15 +31,11 @@ struct removal {
     err_t err;
 };
 
-/* Nodes of release 0.3 would not take the mark away with a new key. */
 static err_t mark(struct removal *r, const char *value)
 {
     char key[ACCOUNT_REMOVED_KEY_BYTES], text[CONTROL_TEXT_BYTES];
     struct control *c = r->control;
-    uint32_t level;
-    err_t err = control_level_read(c->cluster, &level);
-    if (!err && level >= LEVEL_RECOVERY)
-        err = shoal_put(c->cluster, shoal_in_ms(CLUSTER_LIMIT_MS), os_account_removed_key(r->who.account, key), value,
+    const err_t err = shoal_put(c->cluster, shoal_in_ms(CLUSTER_LIMIT_MS), os_account_removed_key(r->who.account, key), value,
                         (uint32_t)strlen(value), SHOAL_ANY_REVISION, NULL);
     if (err)
         return control_fail(c, err, "%s", control_error_text(c->cluster, err, text));

@@ -1,5 +1,5 @@
 /* Giving site ids to users and groups, and listing them. The functions block, and report errors as the control library
- * does. Changes need the admin role, and the caller has checked for LEVEL_SITE_IDS. */
+ * does. Changes need the admin role, and the caller has called enrolment_require_finalized(). */
 #pragma once
 
 #include <control/control.h>

@@ -2,7 +2,6 @@
 #include "access.h"
 #include "import/import.h"
 
-#include <base/levels.h>
 #include <cli/options.h>
 #include <control/events.h>
 #include <err.h>
@@ -156,7 +155,7 @@ int import_main(int argc, char **argv)
     control.warn = print_warning;
     require(enrolment_begin(&control));
     if (a.applies)
-        require(enrolment_require_level(&control, LEVEL_SITE_IDS, "an import"));
+        require(enrolment_require_finalized(&control));
     check_homes(&im);
     make_plan(&im, &a);
     limit_removals(&im, a.max_removals);

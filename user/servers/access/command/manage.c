@@ -8,7 +8,6 @@
 #include "credentials/pem_files.h"
 
 #include <abi/node.h>
-#include <base/levels.h>
 #include <cli/json.h>
 #include <cli/options.h>
 #include <control/events.h>
@@ -322,8 +321,7 @@ static void restrict_authority(char **words)
     if (lifts) {
         delete_key(SECRET_TLS_SCOPE);
     } else {
-        /* Earlier releases would issue certificates with names outside the scope. */
-        require(enrolment_require_level(&control, LEVEL_AUTHORITY_SCOPE, "restricting the authority"));
+        require(enrolment_require_finalized(&control));
         store_list(SECRET_TLS_SCOPE, scope);
     }
     if (authority_obtain(pem) != SECRET_STORED)

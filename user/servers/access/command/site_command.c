@@ -4,7 +4,6 @@
 #include "accounts/site_records.h"
 #include "credentials/enrolment.h"
 
-#include <base/levels.h>
 #include <cli/options.h>
 #include <control/events.h>
 #include <err.h>
@@ -40,7 +39,7 @@ static uint32_t find(const char *name)
 {
     uint32_t id;
     require(enrolment_begin(&control));
-    require(enrolment_require_level(&control, LEVEL_SITE_IDS, "a site id"));
+    require(enrolment_require_finalized(&control));
     require(account_find(&control, name, &id));
     if (!id && strcmp(name, "root") != 0 && os_group_id(control.cluster, name, &id))
         errx(1, "there is no account or group '%s'", name);

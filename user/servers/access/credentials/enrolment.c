@@ -6,6 +6,7 @@
 
 #include <base/assert.h>
 #include <base/try.h>
+#include <base/levels.h>
 #include <control/cluster.h>
 #include <os/account.h>
 #include <os/account_site.h>
@@ -45,13 +46,12 @@ err_t enrolment_begin_as(struct control *c, struct identity *caller)
     return enrolment_result(c, os_account_name(c->cluster, account, caller->name));
 }
 
-err_t enrolment_require_level(struct control *c, uint32_t level, const char *what)
+err_t enrolment_require_finalized(struct control *c)
 {
-    uint32_t committed;
-    const err_t err = control_level_read(c->cluster, &committed);
-    if (!err && committed < level)
-        return control_fail(c, E_CONFLICT, "%s needs format level %u; an admin must run `upgrade finalize` first", what,
-                            level);
+    uint32_t level;
+    const err_t err = control_level_read(c->cluster, &level);
+    if (!err && level < LEVEL_PREVIOUS_RELEASE)
+        return control_fail(c, E_CONFLICT, "an admin must run `upgrade finalize` first");
     return enrolment_result(c, err);
 }
 

@@ -13,8 +13,8 @@
 err_t enrolment_begin(struct control *c);
 /* The same, but it also admits an account, and then sets *caller to it. */
 err_t enrolment_begin_as(struct control *c, struct identity *caller);
-/* E_CONFLICT below that format level. The error's text begins with `what`. */
-err_t enrolment_require_level(struct control *c, uint32_t level, const char *what);
+/* E_CONFLICT while the cluster has the disks of a release before the previous one, and waits for `upgrade finalize`. */
+err_t enrolment_require_finalized(struct control *c);
 err_t enrolment_set_name(struct control *c, const char *name, struct identity *who);
 /* `line` is in the format of authorized_keys, without options. */
 err_t enrolment_parse_key(struct control *c, const char *line, char digest_out[DIGEST_TEXT_BYTES]);

@@ -7,7 +7,6 @@
 #include "access.h"
 
 #include <base/assert.h>
-#include <base/levels.h>
 #include <base/time_units.h>
 #include <base/try.h>
 #include <control/cluster.h>
@@ -185,7 +184,7 @@ static err_t attempt(struct control *c, const struct change *change, bool *is_do
 static err_t apply(struct control *c, const struct change *change)
 {
     bool is_done = false;
-    err_t err = enrolment_require_level(c, LEVEL_SELF_SERVICE, "this");
+    err_t err = enrolment_require_finalized(c);
     for (uint32_t i = 0; !err && !is_done && i < ATTEMPTS; i++)
         err = attempt(c, change, &is_done);
     if (err || is_done)
@@ -208,10 +207,7 @@ err_t holdings_revoke(struct control *c, const struct identity *who, const char 
 err_t holdings_freeze(struct control *c, uint32_t account)
 {
     char mark[ACCOUNT_REMOVED_KEY_BYTES];
-    uint32_t level;
-    err_t err = control_level_read(c->cluster, &level);
-    if (!err && level >= LEVEL_SELF_SERVICE)
-        err = shoal_put(c->cluster, shoal_in_ms(CLUSTER_LIMIT_MS), os_account_removed_key(account, mark), "", 0,
-                        SHOAL_ABSENT, NULL);
+    const err_t err = shoal_put(c->cluster, shoal_in_ms(CLUSTER_LIMIT_MS), os_account_removed_key(account, mark), "", 0,
+                                SHOAL_ABSENT, NULL);
     return enrolment_result(c, err == E_CONFLICT ? E_OK : err);
 }

@@ -12,7 +12,6 @@
 #include "enrolment.h"
 
 #include <base/compare.h>
-#include <base/levels.h>
 #include <idl/cluster.h>
 #include <shoal/txn.h>
 #include <stdlib.h>
@@ -144,7 +143,7 @@ err_t installed_store(struct control *c, const char *text)
         err = enrolment_result(c, shoal_put(c->cluster, shoal_in_ms(CLUSTER_LIMIT_MS), SECRET_TLS_CUSTOM, text, bytes,
                                             SHOAL_ANY_REVISION, NULL));
     } else {
-        err = enrolment_require_level(c, LEVEL_LONG_CHAINS, "a key and chain of more than 3800 bytes");
+        err = enrolment_require_finalized(c);
         if (!err)
             err = store_parts(c, text, bytes);
     }

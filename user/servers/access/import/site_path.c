@@ -1,7 +1,6 @@
 /* Homes and the site paths of NFS mounts. `--homes /home=/net/home` says that the site has that mount at /home. */
 #include "import.h"
 
-#include <base/levels.h>
 #include <base/try.h>
 #include <control/cluster.h>
 #include <mounts/record.h>
@@ -41,12 +40,10 @@ static bool add_to_table(const struct import *im, struct mount_table *table)
 err_t plan_site_path(struct import *im)
 {
     struct mount_table table;
-    uint32_t level;
     if (!im->site_homes)
         return E_OK;
-    TRY(enrolment_result(im->control, control_level_read(im->control->cluster, &level)));
     TRY(read_mounts(im->control, &table, &(uint64_t){0}));
-    if (level >= LEVEL_SITE_PATHS && add_to_table(im, &table))
+    if (add_to_table(im, &table))
         plan_step(im, STEP_SITE_PATH, (struct step){0});
     return E_OK;
 }

@@ -88,11 +88,11 @@ struct inode {
                 struct slice patches; /* of a file; see patch.h */
                 struct slice birth;   /* of a directory or shard; see birth.c */
             };
-            struct slice tenure, lock_count; /* from LEVEL_RECOVERY on */
-            struct slice xattrs;             /* a set of abi/xattr.h, from LEVEL_XATTRS on */
-            struct slice arbiter;            /* see order/terms.h; from LEVEL_WRITE_PERMITS on */
-            struct slice receipts;           /* see joint/joint.h; from LEVEL_JOINT_COMMITS on */
-            struct slice placements;         /* likewise; from LEVEL_PLACEMENTS on */
+            struct slice tenure, lock_count;
+            struct slice xattrs;             /* a set of abi/xattr.h */
+            struct slice arbiter;            /* see order/terms.h */
+            struct slice receipts;           /* see joint/joint.h */
+            struct slice placements;         /* likewise */
         };
         struct slice parts[12];
     };

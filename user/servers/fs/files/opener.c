@@ -172,7 +172,7 @@ static err_t enter_and_follow(const struct opener *o)
     return E_OK;
 }
 
-/* The caller holds the mutex. Below LEVEL_PLACEMENTS, a joint commit may not have told the offset. */
+/* The caller holds the mutex. */
 static void take_position(struct opener *o, bool is_alone)
 {
     struct file *file = o->file;

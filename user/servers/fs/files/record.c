@@ -4,13 +4,13 @@
  *
  * 1. The record exists before any intent names it, because a missing record means an abort. A transaction therefore
  *    creates a spare record for the next one.
- * 2. Below format level 4 a pending record names its registers too. Release 0.2 finishes only those that it first read.
+ * 2. A pending record names no registers, since a spare cannot. One of release 0.2 does.
  * 3. A committed record is deleted only when no intent depends on it.
  * 4. The intents and the server's first swap of the record are on one side of each snapshot, or the transaction aborts.
  * 5. After a success the server treats its cached intents as their outcome. The reaper replaces those that no later
  *    change has.
  *
- * From format level 7 on, the server *stages* the record in the step that places the intents, as in CockroachDB's
+ * The server *stages* the record in the step that places the intents, as in CockroachDB's
  * parallel commits. The transaction has succeeded once all those swaps have. The commit follows with a later change.
  *
  * 6. A staged record names the value that each intent replaces. Any server commits it if all intents are in place. It
@@ -37,7 +37,7 @@ struct PACKED intent {
     uint32_t old_bytes;
 };
 
-/* Followed by the ids of its registers, unless it is a spare. If it is staged, the last operation in the history of
+/* Followed by the ids of its registers, unless it is pending. If it is staged, the last operation in the history of
  * each expected value follows those. */
 struct PACKED transaction {
     struct record_header header;
@@ -323,16 +323,13 @@ static struct array encode_transaction(struct slice writes, enum state state)
     return payload;
 }
 
-static err_t begin_transaction(struct fs *fs, struct slice writes, struct conditions conditions, struct value **record)
+static err_t begin_transaction(struct fs *fs, struct conditions conditions, struct value **record)
 {
     if (fs->transactions->spare && host_now() < fs->transactions->spare_until) {
         *record = take(&fs->transactions->spare);
         return E_OK;
     }
-    struct array payload = encode_transaction(writes, PENDING);
-    err_t err = register_create(fs, fs_take_ids(fs, 1), array_slice(&payload), conditions, record);
-    array_free(&payload);
-    return err;
+    return register_create(fs, fs_take_ids(fs, 1), SLICE_OF(pending), conditions, record);
 }
 
 static struct array encode_intent(uint64_t transaction, const struct record_write *write)
@@ -384,7 +381,6 @@ static err_t write_transaction(struct fs *fs, struct slice writes, struct condit
 {
     const struct record_write *write = writes.at;
     const size_t count = writes.bytes / sizeof *write, early = state == STAGED ? 0 : count;
-    const bool makes_spare = fs_has_level(fs, LEVEL_SPARES);
     struct array *payloads = allocate((count + 1) * sizeof *payloads);
     struct swap *swaps = allocate((count + 2) * sizeof *swaps), *spare = &swaps[count + 1];
     for (size_t i = 0; i <= count; i++) {
@@ -396,7 +392,7 @@ static err_t write_transaction(struct fs *fs, struct slice writes, struct condit
     register_swap_many(fs, swaps, early);
     const uint64_t started = host_now();
     if (!first_error(swaps, early))
-        swap_and_commit(fs, swaps + early, count - early + (makes_spare ? 2 : 1));
+        swap_and_commit(fs, swaps + early, count - early + 2);
     keep_spare(fs, spare->result, started);
     err_t err = first_error(swaps, count);
     if (!err) /* after an intent's conflict, a reader may have deleted the record, whose swap then has no known outcome
@@ -490,13 +486,13 @@ err_t records_swap(struct fs *fs, struct slice writes, struct conditions conditi
         return record_swap(
             fs, (struct swap){first->expected, .payload = buffer_slice(first->payload), .conditions = conditions}, NULL,
             NULL);
-    bool stages = fs_has_level(fs, LEVEL_STAGED_RECORDS);
+    bool stages = true;
     EACH (const struct record_write, write, writes) {
         TRY(record_settle(fs, write->expected));
         stages &= write->expected->payload.bytes > 0;
     }
     struct value *record;
-    TRY(begin_transaction(fs, writes, conditions, &record));
+    TRY(begin_transaction(fs, conditions, &record));
     conditions.has_cut = true;
     conditions.cut = roster_cut(fs->roster);
     struct value **written = allocate((count + 1) * sizeof(struct value *));

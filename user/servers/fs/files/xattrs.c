@@ -27,8 +27,6 @@ static err_t try_xattr(struct file *file, void *context)
     next.xattrs = (struct slice){r->call->result, r->call->result_bytes};
     if (r->verdict || !vfs_xattr_changes(r->call->action) || slices_equal(next.xattrs, file->inode.xattrs))
         return E_OK;
-    if (!fs_has_level(file->fs, LEVEL_XATTRS))
-        return E_NOT_SUPPORTED;
     const size_t growth = next.xattrs.bytes - smaller(next.xattrs.bytes, file->inode.xattrs.bytes);
     if (growth && r->opener->is_limited)
         TRY(quota_admit_bytes(file, growth));

@@ -1,4 +1,4 @@
-/* Extended attributes, which are a part of the inode from LEVEL_XATTRS on. Both functions block. */
+/* Extended attributes, which are a part of the inode. Both functions block. */
 #pragma once
 
 #include "files/opener.h"

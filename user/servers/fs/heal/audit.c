@@ -124,7 +124,7 @@ err_t audit_find_scrub(struct fs *fs, bool *is_scrubbing)
     EACH (const struct surveyed, row, survey) {
         const struct report *report = &row->report;
         if (report->flags & REPORT_MOUNTED && !(report->flags & REPORT_CORRUPT))
-            *is_scrubbing |= report->flags & REPORT_SCRUBBING || report->row.activity == FS_SCRUB; /* an older server */
+            *is_scrubbing |= (report->flags & REPORT_SCRUBBING) != 0;
     }
     array_free(&survey);
     return err;

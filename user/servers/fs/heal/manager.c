@@ -36,8 +36,7 @@ struct manager {
 static err_t publish_first(struct fs *fs, const struct roster *first)
 {
     ASSERT(first->volume && first->current.count && !roster_changing(first));
-    if (fs_has_level(fs, LEVEL_SHARES))
-        TRY(host_space_shares_enable(fs));
+    TRY(host_space_shares_enable(fs));
     return roster_publish(fs, first);
 }
 
@@ -46,10 +45,8 @@ err_t volume_create(struct fs *fs, bool hurry)
     struct array survey = {0};
     struct roster *found = NULL, *blank = allocate(sizeof *blank), *first = allocate(sizeof *first);
     const bool overdue[FS_MEMBERS_MAX] = {0};
-    blank->mirrors_disks = fs_has_level(fs, LEVEL_MIRRORED_DISKS);
-    err_t err = E_AGAIN;
-    if (fs->level)
-        err = survey_take_all(fs, &survey, &found);
+    blank->mirrors_disks = true;
+    err_t err = survey_take_all(fs, &survey, &found);
     EACH (const struct surveyed, row, survey) {
         if (!hurry && row->node.up && !(row->report.flags & REPORT_MOUNTED))
             err = E_AGAIN;

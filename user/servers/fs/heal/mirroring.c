@@ -126,8 +126,6 @@ static err_t try_switch(struct fs *fs, bool is_on)
 err_t mirroring_switch(struct fs *fs, bool is_on)
 {
     TRY(volume_open(fs));
-    if (is_on && !fs_has_level(fs, LEVEL_MIRRORED_DISKS))
-        return E_NOT_SUPPORTED;
     for (struct retry retry = retry_for(PATIENCE); retry_again(&retry);) {
         const err_t err = try_switch(fs, is_on);
         if (!err || err == E_FULL)

@@ -13,7 +13,7 @@ struct plan {
     const struct array *survey;
     struct roster *next;
     bool wants_memory;
-    bool shares_nodes;     /* some node has several disks, so the format level permits that */
+    bool shares_nodes;     /* some node has several disks */
     bool mirrors;          /* the target members stand alone */
     bool has_excess_nodes; /* more nodes were surveyed than the roster can have */
 };

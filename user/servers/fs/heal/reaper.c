@@ -9,8 +9,7 @@
 #include "heal/heal.h"
 #include "mappings/kept_states.h"
 
-#define BATCH_DELAY                                                                                                    \
-    (300 * NS_PER_MS) /* a server of release 0.7 also needs it to register an open that raced with the unlink */
+#define BATCH_DELAY        (300 * NS_PER_MS)
 #define RECHECK_DELAY      (5 * NS_PER_S) /* for unlinked files that are still open */
 #define SERIES_GAP         (NS_PER_S / 2) /* without a transaction, which ends a series */
 #define SERIES_DELAY       (5 * NS_PER_S) /* for which the garbage of a series may wait */

@@ -73,7 +73,7 @@ static bool save_notes(struct schedule *plan)
     const struct sweep s = sweep_begin(plan->drive);
     audit_give_notes(&plan->audit, &notes);
     if (!s.store || s.store != plan->noted_store || slices_equal(SLICE_OF(notes), SLICE_OF(plan->noted)) ||
-        !fs_has_level(s.fs, LEVEL_STORE_FORMAT3) || sweep_ask(&s, RPC_NOTES, 0, SLICE_OF(notes), NULL) != E_OK)
+        sweep_ask(&s, RPC_NOTES, 0, SLICE_OF(notes), NULL) != E_OK)
         return false;
     plan->noted = notes;
     return true;

@@ -199,7 +199,7 @@ static uint32_t take_answers(struct sweep *s, struct array *comparisons, const s
             struct comparison *c = comparison_with(comparisons, &placement->replicas[i]);
             if (c->call.err || !slice_get(slice_from(buffer_slice(c->call.reply), c->answered++), &answer, 1))
                 answer = false;
-            *silent |= (uint32_t)(c->call.err && c->call.err != E_NOT_SUPPORTED) << i; /* release 0.2 cannot compare */
+            *silent |= (uint32_t)(c->call.err != E_OK) << i;
         }
         same |= (uint32_t)(answer != 0) << i;
     }

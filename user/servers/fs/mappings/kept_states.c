@@ -14,8 +14,6 @@ err_t kept_state_begin(struct file *file, struct kept_state *kept)
 {
     struct fs *fs = file->fs;
     ASSERT(file->mutex.held);
-    if (!fs_has_level(fs, LEVEL_KEPT_STATES))
-        return E_NOT_SUPPORTED;
     file_commit(file);
     *kept = (struct kept_state){.next = fs->kept_states, .file = file, .state.fs = fs};
     fs->kept_states = kept;
@@ -207,7 +205,7 @@ err_t kept_states_broadcast(struct fs *fs, enum rpc_op op, struct slice items, s
         if (!node_set_has(&silent, node++))
             peer->awaited_until = 0;
     }
-    if (is_awaited && fs_has_level(fs, LEVEL_KEPT_STATES))
+    if (is_awaited)
         return E_AGAIN;
     TRY(lease_keep_holders(fs, &silent));
     return node_set_is_empty(&silent) ? E_OK : E_AGAIN;
@@ -215,7 +213,7 @@ err_t kept_states_broadcast(struct fs *fs, enum rpc_op op, struct slice items, s
 
 void kept_states_recall(struct fs *fs, struct slice recalls, struct array *staying)
 {
-    if (!recalls.bytes || !fs_has_level(fs, LEVEL_KEPT_STATES))
+    if (!recalls.bytes)
         return;
     if (kept_states_broadcast(fs, RPC_RECALL_KEPT_STATES, recalls, staying) != E_OK)
         array_add(staying, recalls);

@@ -291,7 +291,6 @@ static void exchange_rosters(struct fs *fs, const struct envelope *reply)
 static void note_late_probe(struct peer *peer, err_t err)
 {
     peer->late_probe = 0;
-    peer->has_failed_probe |= err == E_IO;
     if (!err)
         peer->suspected_until = 0;
 }

@@ -51,7 +51,6 @@ struct peer {
     uint64_t suspected_since, suspected_until; /* see quorum/probes.h */
     uint64_t probed_id;                        /* the register of the wait that it has failed last */
     uint64_t late_probe, late_probe_at;        /* the call of a probe that nobody awaits any more, and since when */
-    bool has_failed_probe;                     /* so it is of a later release than 0.7 */
     bool has_returned;                         /* from a silence, during this suspicion */
     uint64_t awaited_until;                    /* for kept_states_broadcast; 0: it has answered */
     uint64_t crowding_told_at;

@@ -82,7 +82,7 @@ void broadcast_through_forwarders(struct broadcast *b)
     struct call calls[CLUSTER_NODES_MAX / GROUP_NODES + 1];
     struct event answered = {0};
     uint32_t count = 0;
-    if (!fs_is_in_large_cluster(b->fs) || !fs_has_level(b->fs, LEVEL_MANY_NODES))
+    if (!fs_is_in_large_cluster(b->fs))
         return;
     struct node_set left = b->unanswered;
     node_set_remove(&left, b->fs->node);
@@ -114,7 +114,7 @@ void broadcast_around(struct broadcast *b)
     struct node_set forwarders, silent = b->unanswered;
     uint32_t count = 0;
     node_set_remove(&silent, b->fs->node);
-    if (node_set_is_empty(&silent) || !fs_has_level(b->fs, LEVEL_MANY_NODES) ||
+    if (node_set_is_empty(&silent) ||
         fs_find_nodes_up(b->fs, &forwarders) != E_OK)
         return;
     node_set_subtract(&forwarders, &silent);
@@ -150,7 +150,7 @@ static bool ask_merger(struct broadcast *b)
 {
     struct fs *fs = b->fs;
     struct node_set candidates = b->unanswered;
-    if (!fs_is_in_large_cluster(fs) || !broadcast_is_mergeable(&b->header) || !fs_has_level(fs, LEVEL_MANY_NODES))
+    if (!fs_is_in_large_cluster(fs) || !broadcast_is_mergeable(&b->header))
         return false;
     for (uint32_t tries = 0; tries < MERGERS_TRIED; tries++) {
         struct event answered = {0};

@@ -63,7 +63,7 @@ err_t handover_request(struct fs *fs, const struct value *value)
     TRY(check_here(fs, value, &has_promise));
     if (has_promise || !writer || writer == fs->node || value->ballot.epoch != fs->roster->epoch)
         return E_OK;
-    if (rpc_lags(fs, writer, value->id) || !fs_has_level(fs, LEVEL_HANDOVERS))
+    if (rpc_lags(fs, writer, value->id))
         return E_OK;
     const err_t err = ask(fs, writer, value);
     struct value *cached = err ? NULL : cached_under(fs, value->id, value->ballot);

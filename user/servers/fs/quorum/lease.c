@@ -13,7 +13,7 @@
  * 4. While the lock table is too full to grant the lock, the lease is *unavailable*. The refusal then counts as a
  *    confirmation, so that /data stays writable. The server cannot learn whether it has lost such a lease, so it
  *    assumes that at each new epoch, and when the lock service does not answer. A successor that begins no epoch is
- *    protected only while the old holder cannot reach that service. From format level 7 on, the tables keep a
+ *    protected only while the old holder cannot reach that service. The tables keep a
  *    reserve for these locks (FILE_LEASE_PREFIX).
  * 5. The programs that rely on a flock are killed before the next lease is requested, so they change no file in it. */
 #include "quorum/lease.h"

@@ -31,7 +31,6 @@ static bool probe(struct fs *fs, const struct call *call, uint64_t id, uint64_t 
         peer->late_probe = probe.id;
         peer->late_probe_at = host_now();
     }
-    peer->has_failed_probe |= probe.err == E_IO;
     rpc_end(fs, &probe);
     return probe.err == E_OK;
 }

@@ -12,8 +12,7 @@
  *    begins anew once, since it may still be waiting for requests that were lost.
  * 3. Only a server that can confirm its own lease gives up another, and the time begins anew if it cannot. So an
  *    election or an outage costs nobody its writes.
- * 4. A probe decides only when to act. Whoever gives up a server fences it (docs/internals/timeouts.md).
- * 5. Release 0.7 takes a probe for a recall of its permits, and passes once it has committed the file. */
+ * 4. A probe decides only when to act. Whoever gives up a server fences it (docs/internals/timeouts.md). */
 #pragma once
 
 #include "peers/rpc.h"

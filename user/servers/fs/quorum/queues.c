@@ -163,10 +163,9 @@ err_t queues_admit(struct fs *fs, struct queue_places *places, const struct valu
 
 /* ---- the keeper ---- */
 
-/* Release 0.7 sends no body. */
 static struct waiter waiter_of(struct envelope *envelope)
 {
-    struct queue_request request = {.front_time = FRONT_TIME};
+    struct queue_request request = {0};
     (void)slice_get(buffer_slice(envelope->body), &request, sizeof request);
     return (struct waiter){envelope, smaller(request.front_time, FRONT_TIME), host_now() + WAIT_LIMIT,
                            (int64_t)(host_now() - request.age)};

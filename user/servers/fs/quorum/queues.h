@@ -16,7 +16,6 @@
  * 6. Safety does not depend on queues. A server that reaches no keeper goes on without a place. So does one that is cut
  *    off from the lock service, since it would wait for its lease at the front. So does one that finds no majority
  *    after a rejection, since its time in the queue would only put off its failure.
- * 7. A server of release 0.6 or earlier keeps no queues. It takes the request for one of an old epoch, and rejects it.
  */
 #pragma once
 

@@ -26,7 +26,6 @@
 #include "quorum/register.h"
 #include "store/grantor.h"
 
-#define LEVEL_POLL (10 * NS_PER_S)
 
 static_assert(LEASE_GRANTED > LEASE_HELD_S * NS_PER_S, "the holder's term ends before the grantor's");
 
@@ -48,15 +47,6 @@ static struct grantor *grantor_of(struct fs *fs, uint16_t node)
     if (node * sizeof(struct grantor) >= fs->held->grantors.bytes)
         array_grow(&fs->held->grantors, (node + 1ull) * sizeof(struct grantor));
     return (struct grantor *)fs->held->grantors.at + node;
-}
-
-bool leases_are_enabled(struct fs *fs)
-{
-    if (fs->level < LEVEL_READ_LEASES && host_now() >= fs->held->level_due_at) {
-        fs->held->level_due_at = host_now() + LEVEL_POLL;
-        return fs_has_level(fs, LEVEL_READ_LEASES);
-    }
-    return fs->level >= LEVEL_READ_LEASES;
 }
 
 struct lease_moment leases_now(struct fs *fs)

@@ -1,6 +1,5 @@
 /* Read leases: a server uses a cached register without asking, until a replica's node recalls it.
- * quorum/read_leases.c has the rules and the holder, and store/grantor.c the grantor. Only leases_are_enabled and
- * leases_renew_relied block.
+ * quorum/read_leases.c has the rules and the holder, and store/grantor.c the grantor. Only leases_renew_relied block.
  */
 #pragma once
 
@@ -24,7 +23,6 @@ struct lease_moment {
 struct held_leases {
     struct array grantors;             /* by node */
     uint64_t written[OWN_WRITE_SLOTS]; /* by id: when this server last sent an accept */
-    uint64_t level_due_at;
     struct array relied; /* struct relied_grantor */
 };
 
@@ -34,7 +32,6 @@ struct lease_users {
     void (*withdraw_all)(struct fs *fs);
 };
 
-bool leases_are_enabled(struct fs *fs);
 struct lease_moment leases_now(struct fs *fs);
 /* For a value that register_cached has just given. */
 bool leases_cover(struct fs *fs, const struct value *value, struct lease_moment now);

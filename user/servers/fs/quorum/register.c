@@ -856,7 +856,7 @@ err_t register_read_many(struct fs *fs, const uint64_t *ids, size_t count, struc
 
 err_t register_read_leased(struct fs *fs, const uint64_t *ids, size_t count, struct value **values)
 {
-    return read_many(fs, ids, count, leases_are_enabled(fs), values);
+    return read_many(fs, ids, count, true, values);
 }
 
 err_t register_read(struct fs *fs, uint64_t id, struct value **value)

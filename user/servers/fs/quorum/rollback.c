@@ -20,15 +20,9 @@ static bool survives_a_rollback(const struct fanout *f)
     return true;
 }
 
-/* Release 0.2 has no marks. */
-static uint32_t marked(const struct fanout *marks)
-{
-    return fanout_with(marks, E_OK) | fanout_with(marks, E_NOT_SUPPORTED);
-}
-
 static bool lasts(const struct fanout *f, const struct fanout *marks, uint32_t by_proxy)
 {
-    return paxos_is_quorum(f->placement.config, marked(marks) | by_proxy) || survives_a_rollback(f);
+    return paxos_is_quorum(f->placement.config, fanout_with(marks, E_OK) | by_proxy) || survives_a_rollback(f);
 }
 
 /* The replicas that have rejected the ballot, and would answer the next attempt promptly. */
@@ -102,7 +96,7 @@ static bool await_marks(struct fanout *f, struct fanout *marks)
             continue;
         for (uint32_t i = 0; i < marks->placement.count && !lasts(f, marks, by_proxy); i++) {
             const uint32_t unmarked = (fanout_pending(marks) | fanout_with(marks, E_AGAIN)) & ~by_proxy;
-            if (unmarked >> i & 1 && fs_has_level(f->fs, LEVEL_PROXY_MARKS) && mark_by_proxy(f, marks, i))
+            if (unmarked >> i & 1 && mark_by_proxy(f, marks, i))
                 by_proxy |= 1u << i;
         }
         if (lasts(f, marks, by_proxy))

@@ -29,8 +29,6 @@ err_t special_make(const struct caller *caller, const char *path, const struct d
 {
     struct inode inode = {0};
     handle_t proxy;
-    if (!fs_has_level(&the_fs, LEVEL_SPECIAL_FILES))
-        return E_NOT_SUPPORTED;
     err_t err = path_create(&the_fs, caller, path, in->kind, in->mode, NO_BYTES, &inode);
     if (!err && in->kind == FILE_SOCKET && in->endpoint) {
         err = proxy_of(&inode, caller->user, in->endpoint, &proxy);

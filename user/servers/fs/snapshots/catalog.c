@@ -151,13 +151,13 @@ static bool is_valid_name(const char *name)
 }
 
 /* A real entry hides the snapshots. */
-static err_t require_support(struct fs *fs)
+static err_t require_unhidden(struct fs *fs)
 {
     uint64_t inode, link;
     const err_t err = entry_find(fs, ROOT_INODE, FS_SNAPSHOTS_NAME, &inode, &link);
     if (err != E_NO_ENTRY)
         return err ? E_IO : E_BUSY;
-    return fs_has_level(fs, LEVEL_SNAPSHOTS) ? E_OK : E_NOT_SUPPORTED;
+    return E_OK;
 }
 
 err_t snapshot_create(struct fs *fs, const char *name, enum fs_snapshot_kind kind, uint32_t *epoch)
@@ -166,7 +166,7 @@ err_t snapshot_create(struct fs *fs, const char *name, enum fs_snapshot_kind kin
     if (!is_valid_name(name) || kind < FS_SNAPSHOT_MANUAL || kind > FS_SNAPSHOT_TEMPORARY)
         return E_INVALID;
     memcpy(snapshot.name, name, strlen(name) + 1);
-    TRY(require_support(fs));
+    TRY(require_unhidden(fs));
     err_t err = E_CONFLICT;
     for (struct retry retry = retry_for(PATIENCE); err == E_CONFLICT && retry_again(&retry);)
         err = try_create(fs, &snapshot);
@@ -231,7 +231,7 @@ err_t snapshots_set_schedule(struct fs *fs, uint32_t hourly, uint32_t daily)
 {
     if ((uint64_t)hourly + daily > FS_SCHEDULED_MAX)
         return E_RANGE;
-    TRY(hourly || daily ? require_support(fs) : volume_open(fs));
+    TRY(hourly || daily ? require_unhidden(fs) : volume_open(fs));
     return edit_roster(fs, set_counts, (uint32_t[]){hourly, daily});
 }
 
@@ -248,7 +248,7 @@ static err_t raise_first_range(struct roster *next, void *context)
 err_t snapshots_reserve_ranges(struct fs *fs, uint32_t last_range)
 {
     struct array survey = {0};
-    TRY(last_range < RANGES_MAX ? require_support(fs) : E_RANGE);
+    TRY(last_range < RANGES_MAX ? require_unhidden(fs) : E_RANGE);
     TRY(edit_roster(fs, raise_first_range, &last_range));
     const err_t err = survey_take_all(fs, &survey, NULL);
     array_free(&survey);

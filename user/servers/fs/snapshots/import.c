@@ -107,7 +107,7 @@ static err_t write_batch(struct view *view, const struct creation *c)
         inode.data = (struct slice){(const char *)e + transfer_data_offset(e), e->data_bytes};
         inode.fields.bytes = e->data_bytes;
         if (e->kind == FILE_REGULAR)
-            inode.arbiter = permits_arbiter_part(view->fs);
+            inode.arbiter = SLICE_OF(view->fs->runs->own);
         writes[count++] = (struct record_write){c->registers[i], inode_encode(&inode)};
     }
     const err_t err = records_swap(view->fs, (struct slice){writes, count * sizeof *writes},

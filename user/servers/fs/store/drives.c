@@ -1,6 +1,6 @@
 /* Keeps a struct drive for each disk, and finds the drive for a request.
  *
- * 1. There is always a first drive. Others are added from LEVEL_SEVERAL_DISKS on, and none is removed.
+ * 1. There is always a first drive. Others may be added, and none is removed.
  * 2. The number of a drive means nothing after a restart. A store is known by its id, and is on one drive at most.
  * 3. The id is known only after a mount. A request for an unknown store therefore visits the drives that have yet to
  *    try.
@@ -59,8 +59,6 @@ uint64_t drive_memory_bytes(const struct drive *drive)
 err_t drives_scan(struct fs *fs)
 {
     uint32_t count = 0;
-    if (!fs_has_level(fs, LEVEL_SEVERAL_DISKS))
-        return E_NOT_SUPPORTED;
     const err_t err = host_disk_count(fs, &count);
     while (fs->drive_count < count) {
         drive_add(fs);

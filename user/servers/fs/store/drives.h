@@ -57,6 +57,6 @@ struct drive *drive_for_request(struct fs *fs, const struct rpc_header *request)
 const struct member *drives_missing(struct fs *fs, const struct members *members);
 uint64_t drive_memory_bytes(const struct drive *drive); /* its share of the server's */
 void drives_test(struct fs *fs);                        /* soon, each makes sure that it still has its disk */
-/* These block. The first adds a drive for each new disk. E_NOT_SUPPORTED: the format level permits only one. */
+/* These block. The first adds a drive for each new disk. */
 err_t drives_scan(struct fs *fs);
 void drives_watch(struct fs *fs); /* the same, now and whenever there is a reason */

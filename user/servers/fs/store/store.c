@@ -63,7 +63,7 @@ static err_t create(struct store *s)
     s->state = (struct store_state){0};
     s->durable_stamp = 0;
     s->corrupt = false;
-    TRY(s->in_memory || fs_has_level(s->fs, LEVEL_STORE_FORMAT2) ? format2_create(s) : format1_create(s));
+    TRY(format2_create(s));
     return write_durably(s, SUPERBLOCKS, (struct slice){zeros, BLOCK_BYTES});
 }
 

@@ -186,7 +186,6 @@ bool superblock_is_valid(const void *block, size_t bytes);
 void superblock_seal(struct store *s, struct superblock *super, uint32_t version, size_t bytes);
 
 /* The formats; these block. `blocks` holds the superblocks. E_NOT_FOUND: none of them is of this format. */
-err_t format1_create(struct store *s);
 err_t format1_load(struct store *s, const uint8_t *blocks);
 err_t format2_create(struct store *s);
 err_t format2_load(struct store *s, const uint8_t *blocks);

@@ -7,9 +7,7 @@
 #include <abi/mounts.h>
 #include <base/assert.h>
 #include <base/crc32c.h>
-#include <base/levels.h>
 #include <base/try.h>
-#include <shoal/format_level.h>
 #include <string.h>
 
 #define MARKED_NAMES_MAX 32u /* in one directory */
@@ -95,7 +93,7 @@ static bool uses_table(const struct layer *l)
 err_t serve_known_paths(struct request *r, const struct images_known_paths_in *in, struct images_known_paths_out *out)
 {
     const struct layer *l = layer_of(r);
-    if (!uses_table(l) || shoal_level_is_below(LEVEL_KNOWN_PATHS) || content_grant(l->content, r->reply))
+    if (!uses_table(l) || content_grant(l->content, r->reply))
         return E_NOT_SUPPORTED;
     l->known->is_used = true;
     *out = (struct images_known_paths_out){

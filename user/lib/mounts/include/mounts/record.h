@@ -1,8 +1,8 @@
 /* The records of NFS mounts. Pure.
  *
- * From LEVEL_MOUNTS on, one cluster key holds them all, so that a node can read them without a quorum. Its first line
- * is "mounts 1". Each further line is "ID NUMBER OPTIONS NAME HOST EXPORT". OPTIONS is "ro" or "rw". From
- * LEVEL_SITE_PATHS on, further options may follow, each after a comma: "at=PATH" is the site path, and
+ * One cluster key holds them all, so that a node can read them without a quorum. Its first line
+ * is "mounts 1". Each further line is "ID NUMBER OPTIONS NAME HOST EXPORT". OPTIONS is "ro" or "rw".
+ * Further options may follow, each after a comma: "at=PATH" is the site path, and
  * "locks=cluster" stands for NET_MOUNT_CLUSTER_LOCKS. */
 #pragma once
 

@@ -1,6 +1,6 @@
 /* A file's contents as this node sees them: committed chunks with uncommitted writes on top.
  *
- * A file of up to 3,000 bytes lives in its inode. From format level 4 on, the inode holds up to 12 KiB if the file got
+ * A file of up to 3,000 bytes lives in its inode. The inode holds up to 12 KiB if the file got
  * all its data in one commit. */
 #include "files/contents/patch.h"
 #include "files/file.h"

@@ -182,7 +182,7 @@ static err_t offer_on_each_base(struct file *file, struct commit *commit)
 static err_t try_commit_writes(struct file *file, void *context)
 {
     struct commit *commit = context;
-    if (!commit->is_alone && may_offer(file, commit) && fs_has_level(file->fs, LEVEL_JOINT_COMMITS)) {
+    if (!commit->is_alone && may_offer(file, commit)) {
         const bool must_offer = file->nodes.expected > 1 || offer_is_urgent(file);
         const err_t rival = must_offer ? E_BUSY : handover_request(file->fs, file->inode.value);
         if (!rival)

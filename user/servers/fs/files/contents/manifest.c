@@ -94,7 +94,7 @@ err_t manifest_build(struct file *file, struct tree_change *change, struct array
     uint64_t bytes = next->fields.bytes;
     next->data = next->patches = NO_BYTES;
     bool is_whole = !file->inode.fields.bytes && file->end == bytes && bytes <= WHOLE_BYTES_MAX;
-    if (bytes <= INLINE_BYTES_MAX || (is_whole && fs_has_level(file->fs, LEVEL_WHOLE_FILES))) {
+    if (bytes <= INLINE_BYTES_MAX || is_whole) {
         TRY(compose(file, 0, bytes, scratch));
         next->data = array_slice(scratch);
         if (file->inode.roots.bytes)
@@ -102,7 +102,7 @@ err_t manifest_build(struct file *file, struct tree_change *change, struct array
         return E_OK;
     }
     bool shrinks = bytes < file->inode.fields.bytes;
-    bool may_patch = !shrinks && !file->inode.data.bytes && fs_has_level(file->fs, LEVEL_PATCHES);
+    bool may_patch = !shrinks && !file->inode.data.bytes;
     if (may_patch && keep_in_inode(file, scratch)) {
         next->patches = array_slice(scratch);
         return E_OK;

@@ -1,4 +1,4 @@
-/* Small writes to a large file, which do not rewrite its chunks. They need format level 4.
+/* Small writes to a large file, which do not rewrite its chunks.
  *
  * A commit first keeps them in the inode. When that is full, the patches of each block move to a delta: a small chunk
  * that holds the id of the block's last whole chunk, its base, and then patches. When the delta is full, the block is

@@ -2,7 +2,7 @@
  *
  * The *combiner* is a task on the server that wrote the inode last. An *offer* has the buffered writes of one server,
  * and names the version of the inode on which they may be committed, its *base*. A *receipt* in the inode says that an
- * offer was committed. Joint commits need format level 8.
+ * offer was committed.
  *
  * 1. The offering server makes all checks of a commit against the base: its locks, its fence, the tenure of its
  *    chunks, and its lease. It confirms the lease after it has seen the base.
@@ -37,8 +37,8 @@ struct PACKED offer_part {
 
 enum offer_flags {
     OFFER_CLEARS_SET_IDS = 1,
-    OFFER_KEEPS_TENURE = 2, /* from LEVEL_MEMBERS on */
-    OFFER_IS_URGENT = 4     /* see rule 7. Release 0.7 ignores it */
+    OFFER_KEEPS_TENURE = 2,
+    OFFER_IS_URGENT = 4     /* see rule 7 */
 };
 
 /* An offer begins with this, and then has its pieces. */
@@ -64,7 +64,7 @@ struct PACKED offer_piece {
  *   E_NOT_SUPPORTED  it never will be, and the server should commit by itself
  *   E_UNKNOWN        the swap has failed, and may still take effect
  * An earlier part gets E_AGAIN if the next one is wanted. With E_OK, the `object` of the reply is the offset of the
- * offer's append, with OFFER_PLACED. Release 0.7 leaves the inode's id there. */
+ * offer's append, with OFFER_PLACED. */
 struct PACKED offer_verdict {
     struct gathering gathering;
     struct paxos_ballot ballot; /* of that value */

@@ -105,8 +105,7 @@ static void keep_older_receipts(struct merge *m)
         }
         placements = slice_from(placements, placement.bytes);
     }
-    if (fs_has_level(m->file.fs, LEVEL_PLACEMENTS))
-        m->file.inode.placements = array_slice(&m->placements);
+    m->file.inode.placements = array_slice(&m->placements);
     m->file.inode.receipts = array_slice(&m->receipts);
 }
 

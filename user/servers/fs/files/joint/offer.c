@@ -91,7 +91,7 @@ static err_t send_part(struct file *file, uint32_t node, struct offer_part part,
     rpc_start(fs, &call, &answered, node, (struct rpc_header){.op = RPC_OFFER, .object = file->id}, body);
     const err_t err = rpc_wait_unless_lagging(fs, &call, file->id);
     take_verdict(file, buffer_slice(call.reply));
-    if (!err && call.object & OFFER_PLACED)
+    if (!err)
         file->outcome->appended_at = call.object & ~OFFER_PLACED;
     rpc_end(fs, &call);
     buffer_drop(body);

@@ -1,4 +1,4 @@
-/* Creates an inode in the same step as its directory entry. It needs format level 4. All but birth_inode block. */
+/* Creates an inode in the same step as its directory entry. All but birth_inode block. */
 #pragma once
 
 #include "files/names/view.h"

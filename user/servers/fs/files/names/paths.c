@@ -154,7 +154,7 @@ static struct inode new_inode(struct fs *fs, const struct vfs_node *node, struct
     inode.fields.bytes = data.bytes;
     inode.data = data;
     if (node->kind == FILE_REGULAR)
-        inode.arbiter = permits_arbiter_part(fs);
+        inode.arbiter = SLICE_OF(fs->runs->own);
     return inode;
 }
 
@@ -167,11 +167,9 @@ static err_t create_at(struct view *view, const struct vfs_place *place, struct 
     TRY(nodes_slot(view, place, &slot));
     if (r->caller->user)
         TRY(quota_admit_inode(view->fs, place->node.user, place->node.group, r->data.bytes));
-    bool one_step = fs_has_level(view->fs, LEVEL_BIRTHS);
     TRY(view->fs->naming->begin(view, &r->change));
     TRY(directory_make_room(view, &slot));
-    if (one_step)
-        TRY(birth_end(view, slot.shard));
+    TRY(birth_end(view, slot.shard));
     if (slot.shard->value->history.count > 1) /* other nodes write here, and a commit that fails costs flushes */
         TRY(view_validate(view));
     struct inode inode = new_inode(view->fs, &place->node, r->data);
@@ -187,13 +185,7 @@ static err_t create_at(struct view *view, const struct vfs_place *place, struct 
         directory_set(view, &slot, id, inode.fields.header.type, view->fs->naming->link_id(view->fs, &r->change));
     inode.links = SLICE_OF(link);
     TRY(view_validate(view));
-    err_t err;
-    if (one_step)
-        err = birth_commit(view, slot.shard, id, &inode, &created);
-    else
-        err = inode_create(view->fs, id, &inode, &created);
-    if (!err && !one_step)
-        err = view_commit(view);
+    const err_t err = birth_commit(view, slot.shard, id, &inode, &created);
     if (err == E_FULL)
         r->rejected = id;
     if (!view->committed)

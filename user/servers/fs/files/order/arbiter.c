@@ -12,7 +12,6 @@
 struct permit_holder {
     uint32_t node;
     uint8_t whole; /* bits of enum permit_access */
-    bool knows_terms;
     bool is_silent; /* it has not answered a recall since its last permit */
     uint64_t batch, heard_at;
     struct array ranges; /* struct permit_range, that it may have written */
@@ -21,7 +20,7 @@ struct permit_holder {
 struct permit_table {
     struct hash_link link;
     uint64_t id;
-    uint32_t term;       /* NO_TERM: only servers of release 0.7 have asked */
+    uint32_t term;
     uint32_t take_overs; /* how often this server has replaced another arbiter */
     struct array holders;
     struct queue waiting;     /* if it is not empty, a task serves it */
@@ -48,7 +47,7 @@ static void remove_holder(struct permit_table *table, struct permit_holder *hold
     *holder = ((const struct permit_holder *)table->holders.at)[table->holders.bytes / sizeof *holder];
 }
 
-/* A request tells of each cause for `unknown_since`, unless it comes from release 0.7. It does not tell of a recent
+/* A request tells of each cause for `unknown_since`. It does not tell of a recent
  * recall, and may still have the term before the last. */
 static bool is_unused(const struct permit_table *table)
 {
@@ -110,8 +109,7 @@ static void add_range(struct permit_holder *holder, struct permit_range range)
 static struct permit_request request_of(const struct envelope *envelope)
 {
     struct permit_request request = {0};
-    const struct slice body = buffer_slice(envelope->body);
-    memcpy(&request, body.at, smaller(body.bytes, sizeof request));
+    (void)slice_get(buffer_slice(envelope->body), &request, sizeof request);
     if (request.access == PERMIT_APPEND)
         request.range = WHOLE_RANGE;
     return request;
@@ -164,7 +162,7 @@ static void give_permit(struct fs *fs, struct permit_table *table, struct envelo
         if (other->node != envelope->node && excludes_whole(other, request.access))
             is_whole = false;
     }
-    const bool is_recalled = !is_whole && request.term != NO_TERM && host_now() < table->contended_until &&
+    const bool is_recalled = !is_whole && host_now() < table->contended_until &&
                              rpc_is_slow(fs, envelope->node, table->id);
     struct permit_holder *holder = holder_of(table, envelope->node);
     if (is_newer(request.batch, holder)) {
@@ -172,7 +170,6 @@ static void give_permit(struct fs *fs, struct permit_table *table, struct envelo
         holder->ranges.bytes = 0;
     }
     holder->heard_at = host_now();
-    holder->knows_terms = request.term != NO_TERM;
     holder->is_silent = false;
     ASSERT(!table->unknown_since);
     ASSERT(is_whole || request.access != PERMIT_APPEND);
@@ -210,7 +207,7 @@ static bool has_lost_lease(struct fs *fs, uint32_t node)
 {
     struct node_set nodes = {0};
     node_set_add(&nodes, node);
-    return fs_has_level(fs, LEVEL_WRITE_TERMS) && lease_keep_holders(fs, &nodes) == E_OK && node_set_is_empty(&nodes);
+    return lease_keep_holders(fs, &nodes) == E_OK && node_set_is_empty(&nodes);
 }
 
 /* Blocks. E_OK: the server has committed. E_BUSY: this one cannot tell, since it is in trouble itself. */
@@ -240,15 +237,14 @@ static err_t await_commit(struct fs *fs, uint64_t id, struct call *recall, uint6
     }
 }
 
-/* Blocks. Rule 6. A server that does not answer stays in the table. E_BUSY: it may not be given up, as when it is of a
- * release that no term would stop. */
+/* Blocks. Rule 6. A server that does not answer stays in the table. E_BUSY: it may not be given up. */
 static err_t end_holder(struct fs *fs, struct permit_table *table, struct call *recall, bool is_needed,
                         uint64_t began_at)
 {
     const struct permit_holder *before = find_holder(table, recall->node);
     if (!before) /* it has closed the file */
         return E_OK;
-    const bool has_writes = is_needed && !only_reads(before), knows_terms = before->knows_terms;
+    const bool has_writes = is_needed && !only_reads(before);
     const uint64_t heard_at = before->heard_at;
     if (!only_reads(before))
         table->shared_until = host_now() + IDLE_TIME;
@@ -259,13 +255,10 @@ static err_t end_holder(struct fs *fs, struct permit_table *table, struct call *
         err = rpc_wait(recall, larger(heard_at + READER_SILENCE, began_at + LEAST_PATIENCE));
     if (!has_writes && err == E_UNREACHABLE && ask_around(fs, table->id, recall->node, 0))
         err = E_OK;
-    const bool is_committing = err == E_TIMED_OUT && has_writes && !rpc_is_silent(fs, recall->node);
-    const bool obeys_terms = knows_terms || fs_peer(fs, recall->node)->has_failed_probe;
-    const bool is_unstoppable = is_committing && !obeys_terms && !fs_has_level(fs, LEVEL_WRITE_TERMS);
     struct permit_holder *holder = find_holder(table, recall->node);
     if (!holder)
         return E_OK;
-    if (err == E_BUSY || is_unstoppable)
+    if (err == E_BUSY)
         return E_BUSY;
     if (err && has_writes)
         host_log(fs, "node %u is given up as a writer of inode %llx", recall->node, (unsigned long long)table->id);
@@ -512,7 +505,7 @@ static bool is_waiting(const struct permit_table *table, const struct envelope *
 void arbiter_serve(struct fs *fs, struct envelope *envelope)
 {
     const struct permit_request request = request_of(envelope);
-    if (buffer_slice(envelope->body).bytes < offsetof(struct permit_request, term) || !is_valid(request)) {
+    if (buffer_slice(envelope->body).bytes < sizeof request || !is_valid(request)) {
         rpc_reply(fs, envelope, E_BAD_MESSAGE, NULL);
         return;
     }

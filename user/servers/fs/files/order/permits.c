@@ -6,11 +6,6 @@
 #define READER_REST  4u                      /* times its last wait */
 #define CLOSING_TIME (SILENCE + PERMIT_TIME) /* that a new arbiter gets to begin its term */
 
-struct slice permits_arbiter_part(struct fs *fs)
-{
-    return fs_has_level(fs, LEVEL_WRITE_PERMITS) ? SLICE_OF(fs->runs->own) : NO_BYTES;
-}
-
 /* ---- asking ---- */
 
 static bool is_same(struct arbitration a, struct arbitration b)
@@ -106,10 +101,9 @@ static err_t ask(struct file *file, struct arbitration known, struct permit_requ
     fs->order->requests++;
     rpc_start(fs, &call, &answered, permits->arbiter, header, body);
     const err_t err = await_arbiter(fs, &call, header, body);
-    const struct slice answer = buffer_slice(call.reply);
     *reply = (struct permit_reply){.term = known.term};
     if (!err)
-        memcpy(reply, answer.at, smaller(answer.bytes, sizeof *reply));
+        (void)slice_get(buffer_slice(call.reply), reply, sizeof *reply);
     permits->reads_from = 0;
     if (request.access == PERMIT_READ && reply->has_waited)
         permits->reads_from = host_now() + smaller(READER_REST * (host_now() - asked_at), HEDGE_DELAY);
@@ -201,16 +195,12 @@ bool permits_has_whole(const struct file *file, enum permit_access access)
 err_t permit_begin(struct file *file, enum permit_access access, struct permit_range range, struct permit *permit)
 {
     ASSERT(access != PERMIT_NONE && range.first <= range.last);
-    err_t err = E_OK;
     *permit = (struct permit){file->permits.recalls, file->permits.term};
     file->permits.calls++;
     if (permits_has_whole(file, access))
         return E_OK;
     permit->term = NO_TERM;
-    if (fs_has_level(file->fs, LEVEL_WRITE_PERMITS))
-        err = obtain(file, (struct permit_request){.range = range, .access = (uint8_t)access}, &permit->term);
-    else
-        keep_whole(file, PERMIT_WRITE, NO_TERM, host_now());
+    const err_t err = obtain(file, (struct permit_request){.range = range, .access = (uint8_t)access}, &permit->term);
     if (err == E_NO_ENTRY) { /* the inode is gone, and has no writes to order */
         permit->term = NO_TERM;
         return E_OK;

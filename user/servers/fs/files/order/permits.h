@@ -3,7 +3,7 @@
  * A file's inode names its *arbiter*, at first the server that created it. The arbiter's *table* lists the ranges in
  * which each server may have buffered writes. A *permit* is its answer to a server that is about to write, or to read
  * while it has the file open for writing. A *recall* makes a server commit its writes and give up its permits.
- * Permits need format level 8. Mapped writes have none.
+ * Mapped writes have no permits.
  *
  * 1. The arbiter gives a permit only after it has recalled each other server whose ranges overlap, unless both only
  *    read or both only append. An append counts for the whole file. It serves the requests for one file in order.
@@ -44,7 +44,7 @@ struct PACKED permit_range {
 #define WHOLE_RANGE ((struct permit_range){0, UINT64_MAX})
 
 /* The body of RPC_PERMIT, which may be repeated. E_BUSY: the arbiter could not make way. E_CONFLICT: it has been
- * replaced. Release 0.7 ends this and the reply before `term`. */
+ * replaced. */
 struct PACKED permit_request {
     struct permit_range range;
     uint64_t batch;
@@ -92,9 +92,7 @@ struct write_order {
     uint64_t tidy_at; /* From this time on, a request has the tables tidied. It is DEADLINE_NEVER during that work. */
 };
 
-/* permits.c. Returns the inode part for a regular file that this server creates. Blocks. */
-struct slice permits_arbiter_part(struct fs *fs);
-/* If this is true, no other node has uncommitted writes that matter for this access, unless a newer inode has another
+/* permits.c. If this is true, no other node has uncommitted writes that matter for this access, unless a newer inode has another
  * term. */
 bool permits_has_whole(const struct file *file, enum permit_access access);
 /* Blocks; the caller does not hold the file's mutex. Afterwards other nodes have committed their earlier writes to the

@@ -15,10 +15,7 @@ struct arbitration arbitration_of(const struct inode *inode)
 
 bool term_has_ended(const struct inode *inode, uint64_t term)
 {
-    if (inode->arbiter.bytes < sizeof(struct arbitration) || term == NO_TERM)
-        return false;
-    const uint32_t current = arbitration_of(inode).term;
-    return current != FIRST_TERM && current != term;
+    return term != NO_TERM && arbitration_of(inode).term != term;
 }
 
 /* Blocks. E_AGAIN: the inode has changed meanwhile. */
@@ -61,8 +58,6 @@ static err_t recall_earlier_runs(struct fs *fs)
                                       .epoch = RECALL_OF_EARLIER_RUNS,
                                       .object = (uint64_t)fs->node << 32 | fs->runs->own.run};
     struct node_set servers, lost;
-    if (!fs_has_level(fs, LEVEL_WRITE_TERMS))
-        return E_NOT_SUPPORTED;
     TRY(lease_find_servers(fs, &servers, &lost));
     struct broadcast b = broadcast_begin(fs, header, NO_BYTES, servers);
     broadcast_through_forwarders(&b);

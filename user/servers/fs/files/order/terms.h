@@ -8,9 +8,7 @@
  * 4. A server that replaces the arbiter marks the term as *closing*. Writes under the old permits can then still be
  *    committed, and the new arbiter gives none before it has begun the next term.
  * 5. A restarted server continues the terms of its earlier runs once every other server has given up their permits, or
- *    has been fenced by an epoch. That spares each file a swap.
- * 6. Release 0.7 knows no terms. Its servers commit in any term, and they reset it to FIRST_TERM when they replace an
- *    arbiter. So FIRST_TERM fences nobody. From LEVEL_WRITE_TERMS on, the cluster has no such server. */
+ *    has been fenced by an epoch. That spares each file a swap. */
 #pragma once
 
 #include "files/inode.h"

@@ -1,8 +1,8 @@
 /* The wire format. Each side sends a greeting with its half of a Noise NNpsk0 handshake, keyed by the service key. Then
  * come records: a 32-bit length, and the RPC header and body under ChaCha20-Poly1305.
- *   - A side that prefers AES-256-GCM sends an offer as its first record. Release 0.4 drops that as a stray reply.
+ *   - A side that prefers AES-256-GCM sends an offer as its first record.
  *   - Once it has also received one, it uses AES and sets the top bit of the length. The tag covers the length.
- *   - Each side also offers to renew keys (record_keys.h). Release 0.5 drops that offer in the same way.
+ *   - Each side also offers to renew keys (record_keys.h), since release 0.8 does that only after the offer.
  *   - A large body for several peers is encrypted once, as a parcel, under a random AES key that has no other use. The
  *     record has WITH_PARCEL in its length and the parcel's label as its body, and the parcel's text follows it.
  *   - Records are copied and encrypted without the tasks' lock, so each direction of a connection can use a core. */
@@ -297,9 +297,6 @@ err_t channel_send(struct channel *c, struct queue *queue)
 {
     struct queue taken = {0};
     const enum seal_cipher cipher = c->cipher;
-    c->out.keys.may_renew = c->peer_renews_keys;
-    if (record_keys_are_worn_out(&c->out.keys))
-        return E_CONN_RESET;
     for (size_t end = c->out.end; queue->first; queue_push(&taken, queue_pop(queue))) {
         end += RECORD_OVERHEAD + sizeof(struct label) + buffer_slice(queue->first->body).bytes;
         if (end > BUFFER_BYTES)
@@ -328,8 +325,6 @@ err_t channel_receive(struct channel *c, uint64_t deadline, struct envelope **en
 {
     uint8_t *text;
     uint32_t word;
-    if (record_keys_are_worn_out(&c->in.keys))
-        return E_CONN_RESET;
     TRY(take(c, sizeof word, deadline, &text));
     memcpy(&word, text, sizeof word);
     const uint32_t length = word & RECORD_LENGTH;
@@ -353,8 +348,6 @@ err_t channel_receive(struct channel *c, uint64_t deadline, struct envelope **en
     }
     if (slices_equal(SLICE_OF(received->header), SLICE_OF(aes_offer)))
         c->cipher = preferred;
-    if (received->header.object == renewal_offer.object)
-        c->peer_renews_keys |= slices_equal(SLICE_OF(received->header), SLICE_OF(renewal_offer));
     *envelope = received;
     return E_OK;
 }

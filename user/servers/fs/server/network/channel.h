@@ -18,7 +18,6 @@ struct channel {
     uint32_t node; /* the peer: set by the caller, or by channel_greet when accepting */
     uint64_t key_id;
     enum seal_cipher cipher; /* of what it sends */
-    bool peer_renews_keys;
     struct direction in, out;
 };
 

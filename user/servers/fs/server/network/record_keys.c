@@ -30,7 +30,7 @@ static void advance(struct record_keys *k, uint32_t word)
 
 uint32_t record_seal(struct record_keys *k, uint32_t word, uint8_t *text)
 {
-    if (k->may_renew && k->bytes >= RENEWAL_BYTES)
+    if (k->bytes >= RENEWAL_BYTES)
         word |= LAST_UNDER_KEY;
     seal_key_encrypt(key_for(k, word), k->counter, &word, sizeof word, text, word & RECORD_LENGTH);
     advance(k, word);
@@ -43,9 +43,4 @@ bool record_open(struct record_keys *k, uint32_t word, uint8_t *text)
         return false;
     advance(k, word);
     return true;
-}
-
-bool record_keys_are_worn_out(const struct record_keys *k)
-{
-    return k->bytes >= WORN_OUT_BYTES;
 }

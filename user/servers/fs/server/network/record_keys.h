@@ -1,7 +1,6 @@
 /* The keys of one direction of a connection between file servers.
  *   - Each record has a word with its length and marks, which the tag covers. The nonce counts the records.
- *   - After RENEWAL_BYTES the sender marks a record LAST_UNDER_KEY. Both ends then derive new keys, and erase the old.
- *   - Release 0.5 knows no such mark. A connection with it must end when a key is worn out. */
+ *   - After RENEWAL_BYTES the sender marks a record LAST_UNDER_KEY. Both ends then derive new keys, and erase the old. */
 #pragma once
 
 #include <seal/cipher.h>
@@ -12,7 +11,6 @@
 #define RECORD_LENGTH  (LAST_UNDER_KEY - 1)
 
 #define RENEWAL_BYTES  (16ull << 20)
-#define WORN_OUT_BYTES (64ull << 30) /* a sixth of what TLS 1.3 allows for AES-GCM */
 
 struct record_keys {
     uint8_t secret[SEAL_KEY_BYTES];
@@ -20,11 +18,9 @@ struct record_keys {
     enum seal_cipher best; /* it has no key for a later cipher */
     uint64_t counter;
     uint64_t bytes; /* under the present keys */
-    bool may_renew; /* the receiver knows LAST_UNDER_KEY */
 };
 
 void record_keys_start(struct record_keys *k, const uint8_t secret[SEAL_KEY_BYTES], enum seal_cipher best);
 /* Both work in place, and the tag follows the text. Returns the word to send. */
 uint32_t record_seal(struct record_keys *k, uint32_t word, uint8_t *text);
 bool record_open(struct record_keys *k, uint32_t word, uint8_t *text);
-bool record_keys_are_worn_out(const struct record_keys *k);

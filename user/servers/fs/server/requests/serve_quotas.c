@@ -62,8 +62,6 @@ static err_t on_set(struct request *r, const struct quotas_set_in *in, struct qu
         return E_INVALID;
     if (in->limit == QUOTA_SHARE && (in->user != QUOTA_ALL_ACCOUNTS || in->resource != QUOTA_BYTES))
         return E_INVALID;
-    if (!fs_has_level(&the_fs, in->limit == QUOTA_SHARE ? LEVEL_SHARES : LEVEL_QUOTAS))
-        return the_fs.level ? E_NOT_SUPPORTED : E_IO;
     const err_t err = store_limit(key_of(in->user, in->resource), in->limit);
     quota_forget(&the_fs);
     if (!err || err == E_NOT_FOUND)

@@ -1,4 +1,4 @@
-/* Store format 1, as release 0.2 reads and writes it. It is used until the cluster's format level is 4.
+/* Store format 1, as release 0.2 made it. A store is used in it until it has been converted (format2/convert.c).
  *
  *     | 2 superblocks | write-ahead log | SQLite index, growing up ... chunk slots, growing down |
  *
@@ -32,7 +32,6 @@ struct partition {
     sqlite3_vfs vfs;
     char name[24];
     uint64_t log_bytes, index_bytes;
-    bool log_exists;
     /* Coalesces small sequential writes. It starts on a block boundary. */
     uint8_t *window;
     uint64_t window_offset;
@@ -49,12 +48,11 @@ struct format1 {
 };
 
 /* records.c */
-void format1_sync(struct store *s);
 /* Where a chunk's data is, as a block of the partition. */
 uint64_t format1_locate(struct store *s, uint64_t chunk);
 
 /* index.c: runs a statement with parameters ?1 = key, ?2 = bytes, ?3 = number. */
-void index_open(struct store *s, bool create);
+void index_open(struct store *s);
 void index_restart_log(struct store *s);
 void index_close(struct store *s);
 void index_run(struct store *s, enum statement statement);
@@ -64,7 +62,7 @@ struct buffer *index_query(struct store *s, enum statement statement, uint64_t k
 bool index_get(struct store *s, enum statement statement, uint64_t key, void *to, size_t bytes);
 
 /* partition.c */
-void partition_attach(struct store *s, bool blank);
+void partition_attach(struct store *s);
 void partition_detach(struct store *s);
 
 /* space.c: blocks are numbered from the end of the partition, by slot. */

@@ -3,14 +3,6 @@
 
 #define LOG_FRAMES_MAX 256u
 
-static const char schema[] = "BEGIN;"
-                             "CREATE TABLE meta (id INTEGER PRIMARY KEY, row BLOB);"
-                             "CREATE TABLE registers (id INTEGER PRIMARY KEY, row BLOB);"
-                             "CREATE TABLE chunks (id INTEGER PRIMARY KEY, row BLOB);"
-                             "CREATE TABLE slots (id INTEGER PRIMARY KEY, row BLOB, longest_run INTEGER);"
-                             "CREATE INDEX slots_by_run ON slots (longest_run);"
-                             "COMMIT";
-
 static const char *const sources[] = {
 #define STATEMENT(name, sql) sql,
 #include "statements.def"
@@ -33,24 +25,14 @@ static void execute(struct store *s, const char *sql)
 }
 
 /* Exclusive locking lets SQLite use a write-ahead log without shared memory. */
-void index_open(struct store *s, bool create)
+void index_open(struct store *s)
 {
-    int checksum_bytes = sizeof(uint64_t);
-    partition_attach(s, create);
+    partition_attach(s);
     if (check(s,
               sqlite3_open_v2("index", &s->v1->db, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE, s->v1->partition.name)))
         return;
     sqlite3_db_config(s->v1->db, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, NULL);
     execute(s, "PRAGMA locking_mode = EXCLUSIVE");
-    if (create) {
-        execute(s, "PRAGMA page_size = 4096");
-        sqlite3_file_control(s->v1->db, NULL, SQLITE_FCNTL_RESERVE_BYTES, &checksum_bytes);
-        execute(s, "PRAGMA journal_mode = MEMORY");
-        execute(s, schema);
-        index_change(s, SQL_META_PUT, META_TOTALS, SLICE_OF(s->v1->totals), 0);
-        format1_sync(s);
-        execute(s, "PRAGMA journal_mode = WAL");
-    }
     execute(
         s,
         "PRAGMA synchronous = FULL; PRAGMA secure_delete = OFF; PRAGMA temp_store = MEMORY; PRAGMA cache_spill = OFF");

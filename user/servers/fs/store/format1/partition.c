@@ -217,8 +217,7 @@ static int vfs_delete(sqlite3_vfs *vfs, const char *name, int sync)
 
 static int vfs_access(sqlite3_vfs *vfs, const char *name, int flags, int *exists)
 {
-    const struct store *s = vfs->pAppData;
-    *exists = s->v1->partition.log_exists && strstr(name, "-wal");
+    *exists = strstr(name, "-wal") != NULL;
     return SQLITE_OK;
 }
 
@@ -247,7 +246,7 @@ static uint64_t stored_index_bytes(struct store *s)
     return pages ? (uint64_t)__builtin_bswap32(pages) * BLOCK_BYTES : s->bytes - space_index_start(s);
 }
 
-void partition_attach(struct store *s, bool blank)
+void partition_attach(struct store *s)
 {
     struct partition *p = &s->v1->partition;
     *p = (struct partition){.vfs = {.iVersion = 1,
@@ -261,9 +260,8 @@ void partition_attach(struct store *s, bool blank)
                                     .xFullPathname = vfs_full_path,
                                     .xRandomness = vfs_random},
                             .log_bytes = p->log_bytes,
-                            .log_exists = !blank,
                             .window = allocate(WINDOW_BYTES)};
-    p->index_bytes = blank ? 0 : stored_index_bytes(s);
+    p->index_bytes = stored_index_bytes(s);
     sqlite3_snprintf(sizeof p->name, p->name, "%llx", (unsigned long long)s->fs->incarnation);
     sqlite3_vfs_register(&p->vfs, true);
 }

@@ -2,7 +2,6 @@
 #include "peers/roster.h"
 #include "store/format1/format1.h"
 
-#define LOG_BYTES (4u << 20)
 
 struct PACKED superblock1 {
     struct superblock common;
@@ -163,7 +162,7 @@ static struct usage usage(struct store *s)
 }
 
 /* Chunk data reaches the medium before the index rows that name it. */
-void format1_sync(struct store *s)
+static void format1_sync(struct store *s)
 {
     struct format1 *v1 = s->v1;
     if (v1->wrote_chunks)
@@ -185,24 +184,13 @@ static void close_format(struct store *s)
     s->v1 = NULL;
 }
 
-static void open_format(struct store *s, uint64_t log_bytes, bool create)
+static void open_format(struct store *s, uint64_t log_bytes)
 {
     static const struct format format = {1, get, put, remove_record, list, usage, format1_sync, close_format, NULL};
     s->format = &format;
     s->v1 = allocate(sizeof *s->v1);
     s->v1->partition.log_bytes = log_bytes;
-    index_open(s, create);
-}
-
-/* The log is still empty afterwards, so its first block keeps the mark of an unfinished format. */
-err_t format1_create(struct store *s)
-{
-    struct superblock1 super = {.log_bytes = LOG_BYTES};
-    open_format(s, LOG_BYTES, true);
-    superblock_seal(s, &super.common, 1, sizeof super);
-    for (uint64_t copy = 0; copy < SUPERBLOCKS; copy++)
-        TRY(medium_write(s, copy, SLICE_OF(super)));
-    return medium_flush(s);
+    index_open(s);
 }
 
 err_t format1_load(struct store *s, const uint8_t *blocks)
@@ -217,7 +205,7 @@ err_t format1_load(struct store *s, const uint8_t *blocks)
         return E_RANGE;
     s->bytes = super->common.bytes;
     s->state = (struct store_state){0};
-    open_format(s, super->log_bytes, false);
+    open_format(s, super->log_bytes);
     if (!index_get(s, SQL_META_GET, META_TOTALS, &s->v1->totals, sizeof s->v1->totals))
         return s->failed && !s->corrupt ? E_IO : E_CORRUPT;
     s->v1->synced_totals = s->v1->totals;

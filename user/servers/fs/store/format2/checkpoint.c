@@ -158,8 +158,7 @@ void mend_flaws(struct store *s)
 
 err_t format2_create(struct store *s)
 {
-    const bool has_summary = s->bytes >= SUMMARY_FROM && fs_has_level(s->fs, LEVEL_STORE_FORMAT3);
-    const uint32_t version = has_summary ? FORMAT_WITH_SUMMARY : format2.version;
+    const uint32_t version = s->bytes >= SUMMARY_FROM ? FORMAT_WITH_SUMMARY : format2.version;
     if (s->bytes / BLOCK_BYTES > bitmap_capacity(version)) {
         s->bytes = bitmap_capacity(version) * BLOCK_BYTES;
         host_log_warning(s->fs, "this node's memory suffices for %llu GiB of the data partition",
