@@ -62,7 +62,7 @@ static void test_each_length_is_read_without_a_quorum(void)
 static void test_parts_need_their_level(void)
 {
     begin();
-    world->level = LEVEL_LONG_CHAINS - 1;
+    world->level = LEVEL_PREVIOUS_RELEASE - 1;
     CHECK_EQUAL(installed_store(&control, "short"), E_OK);
     CHECK_EQUAL(installed_store(&control, new_text), E_CONFLICT);
     CHECK(strstr(control.error, "`upgrade finalize`"));

@@ -225,7 +225,7 @@ static void test_ids_are_not_shared_and_root_is_explicit(void)
 static void test_nothing_is_stored_before_the_upgrade_is_finalized(void)
 {
     begin();
-    world->level = LEVEL_SITE_IDS - 1;
+    world->level = LEVEL_PREVIOUS_RELEASE - 1;
     CHECK_EQUAL(IMPORT(ALL), 0);
     CHECK_EQUAL(IMPORT(ALL " --apply"), 1);
     CHECK_SAYS("upgrade finalize");
@@ -441,10 +441,6 @@ static void test_homes_give_their_mount_its_site_path(void)
     CHECK_EQUAL(IMPORT(ALL " --homes /home"), 2);
     CHECK(IMPORT(ALL " --homes /data/users=/net/home") == 0 && !strstr(output, "mount"));
     CHECK(IMPORT(ALL " --homes /home=/net/home/people") == 0 && !strstr(output, "mount"));
-    const uint32_t level = world->level;
-    world->level = LEVEL_SITE_PATHS - 1;
-    CHECK(IMPORT(ALL " --homes /home=/net/home --apply") == 0 && !strstr(output, "mount"));
-    world->level = level;
     CHECK_EQUAL(IMPORT(ALL " --homes /home=/net/home --apply"), 0);
     CHECK_STRING(output, "mount /net/home also at /home\nMade these changes.\n");
     CHECK(!shoal_get(shoal_cluster(), DEADLINE_NEVER, MOUNTS_KEY, text, sizeof text - 1, NULL, NULL));

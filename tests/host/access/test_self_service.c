@@ -45,7 +45,7 @@ static void test_an_account_adds_only_for_itself(void)
     CHECK_EQUAL(as_alice(SELF_ACTIONS, ""), E_INVALID);
     CHECK_EQUAL(request(alice, ADD, "{}"), 201);
     CHECK_EQUAL(identity_of_token(field("token")).account, OWNER_ACCOUNT_FIRST);
-    world->level = LEVEL_SELF_SERVICE - 1;
+    world->level = LEVEL_PREVIOUS_RELEASE - 1;
     CHECK_EQUAL(request(alice, ADD, "{}"), 409);
     CHECK_EQUAL(listed(alice), 2);
 }

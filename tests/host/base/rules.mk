@@ -1,2 +1,2 @@
-HOST_SRCS_base := $(wildcard lib/base/*.c) tests/host/lib/base_assert.c
-HOST_FLAGS_base := -Ilib/base/include
+HOST_SRCS_base := $(wildcard lib/base/*.c) user/libos/stamp.c tests/host/lib/base_assert.c
+HOST_FLAGS_base := -Ilib/base/include -Iuser/libos/include

@@ -1,5 +1,7 @@
 /* Program files: what is taken, and what is refused with a reason. */
+#include <abi/version.h>
 #include <base/elf.h>
+#include <os/stamp.h>
 #include <test/check.h>
 #include <test/random.h>
 
@@ -152,11 +154,40 @@ static void test_linux_noise(void)
     }
 }
 
+static const char *refusal(void)
+{
+    const char *text = os_stamp_refusal(file, sizeof file);
+    return text ? text : "";
+}
+
+static void test_stamps(void)
+{
+    enum { ENTRY = 1024 };
+    struct program_stamp stamp = {STAMP_MAGIC, SHOAL_ABI_VERSION, "built for Shoal 7.1; rebuild it"};
+    uint8_t *const place = file + ENTRY - sizeof stamp;
+    make(); /* its entry point leaves no space for a stamp */
+    CHECK_STRING(refusal(), "");
+    put(24, 0x400000 + ENTRY, 8);
+    memcpy(file + ENTRY, "\x48\x83\xe4\xf0\x31\xed", 6); /* as in releases 0.7 and 0.8 */
+    CHECK_STRING(refusal(), "");
+    memcpy(place, &stamp, sizeof stamp);
+    CHECK_STRING(refusal(), "");
+    stamp.abi--;
+    memcpy(place, &stamp, sizeof stamp);
+    CHECK_STRING(refusal(), "built for Shoal 7.1; rebuild it");
+    memset(place + offsetof(struct program_stamp, refusal), 'x', sizeof stamp.refusal);
+    CHECK_STRING(refusal(), "its stamp is damaged; rebuild it");
+    memset(place, 0, sizeof stamp);
+    memcpy(file + ENTRY, "\x31\xed\x48\x83\xe4\xf0", 6);
+    CHECK_STRING(refusal(), "built for Shoal 0.6 or earlier; rebuild it");
+}
+
 int main(void)
 {
     RUN(test_good);
     RUN(test_refusals);
     RUN(test_noise);
+    RUN(test_stamps);
     RUN(test_linux);
     RUN(test_linux_noise);
     return 0;

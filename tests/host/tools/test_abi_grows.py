@@ -1,5 +1,6 @@
-"""The ABI only grows. abi-released.txt is the last release's abi.txt, without version numbers, counts and reserved
-fields."""
+"""What saved tasks, stored data and the previous release's nodes need only grows. abi-released.txt has those lines of that
+release's abi.txt. It leaves out what only the parts of one image tell each other, such as the messages of drivers, and
+version numbers, counts and reserved fields."""
 import pathlib
 import re
 

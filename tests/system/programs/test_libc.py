@@ -40,6 +40,20 @@ def test_every_declared_function_links(tmp_path):
     compile_with_sdk("-w", tmp_path / "all.c", "-Wl,--error-limit=0", "-o", tmp_path / "all")
 
 
+def test_a_program_of_another_abi_is_refused_with_its_release(tmp_path, node):
+    compile_with_sdk("-xc", "-", "-o", tmp_path / "today", source='#include <stdio.h>\nint main(void) { puts("runs"); }')
+    code = (tmp_path / "today").read_bytes()
+    stamp = re.search(rb"SHOALABI(....)(built for Shoal [\d.]+; rebuild it)", code, re.DOTALL)
+    (tmp_path / "other").write_bytes(code[:stamp.start(1)] + bytes([1, 0, 0, 0]) + code[stamp.end(1):])
+    (tmp_path / "other").chmod(0o755)
+    cluster = node(build=image_with(tmp_path, [tmp_path / "today", tmp_path / "other"]))
+    cluster.wait_shell(1, HANG_S)
+    assert cluster.exec(1, "today; cp /bin/other /tmp", limit=HANG_S).text == "runs\n"
+    for command in "/bin/other", "/tmp/other", "env /tmp/other", "on 1 /bin/other", "on 1 /tmp/other":
+        result = cluster.exec(1, command, limit=HANG_S)
+        assert (result.status, result.text) == (126, f"{command.split()[-1]}: {stamp[2].decode()}\n")
+
+
 def test_results_are_those_of_glibc_and_programs_can_replace_parts(tmp_path, node):
     sources = (TOP / "tests/guest/libc_oracle").glob("*.c")
     subprocess.run(["gcc", "-w", "-fno-builtin", *sources, "-lm", "-o", tmp_path / "oracle"], check=True)

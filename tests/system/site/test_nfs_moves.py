@@ -1,6 +1,5 @@
 """Tasks of an account whose home is on NFS: their moves, their checkpoints, and the loss of their node."""
 import array
-import contextlib
 import itertools
 import json
 import os
@@ -447,37 +446,3 @@ def test_an_output_file_that_others_may_write_stays_as_it_is(work, sharing):
 def test_only_a_job_with_checkpoints_on_nfs_is_warned(work):
     for options in "--movable", "--checkpoint 1m --directory /tmp":
         assert work.carol(f"cd {work.path} && run --job {options} true").stderr == b""
-
-
-# ---- upgrades ----
-
-@needs_ganesha
-def test_files_on_nfs_wait_for_level_9(tmp_path):
-    """A node of release 0.7 cannot read their records, nor notice a change through a restored handle."""
-    with tempfile.TemporaryDirectory(prefix="shoal-t") as folder, contextlib.closing(GaneshaServer(tmp_path)) as server:
-        ok(run("tar", "-xf", TOP / "tests/upgrade/fixtures/0.7-cluster.tar.xz", "--no-same-owner", "-C", folder))
-        answers = json.loads(Path(folder, "answers.json").read_text())
-        machines = {str(node): {"extra": []} for node in (1, 2, 3)}
-        for name, node in answers["disks"].items():
-            machines[str(node)]["extra"] += attach(Path(folder, "disks"), name)
-        cluster = Cluster.up(folder=f"{folder}/cluster", attached=True, accel="tcg", logs=str(tmp_path), cpu=answers["cpu"],
-                             node_settings=machines)
-        try:
-            sh = Shell(cluster)
-            cluster.wait_quorum((1, 2, 3), HANG_S)
-            server.plug_into(cluster)
-            server.start()
-            (server.folder / "open/input").write_text("input\n")
-            sh(f"mount add late {HOST}:/open")
-            sh.until(lambda: all("/net/late" in sh("echo /net/*", node) for node in (2, 3)), "all nodes have the record")
-            waiting = f"echo ready; {movable.waiting('holder')}"
-            node = movable.start(sh, "holder", f"sh -c 'exec 3</net/late/input; {waiting}; cat <&3'")
-            movable.start(sh, "looker", f"sh -c '[ -e /net/late/input ]; {waiting}'", "--checkpoint 1s")
-            assert "on NFS needs format level 9" in sh(f"job move holder {node % 3 + 1}", status=1)
-            sh.until(lambda: "its checkpoints then need format level 9" in sh("job why looker"), "its checkpoints are refused")
-            sh.until(lambda: cluster.exec(1, "upgrade finalize", limit=HANG_S).status == 0, "the upgrade is finalized")
-            movable.await_checkpoints(sh, "looker", 1)
-            sh("job suspend holder; job resume holder")
-            assert movable.finish(sh, "holder") == "ready\ninput\n"
-        finally:
-            cluster.down()

@@ -234,7 +234,7 @@ static int refuse(const struct disk_row *row, err_t err)
     static const char *const reasons[E_COUNT] = {
         [E_BUSY] = "this node uses it; boot with `disk = none` to erase it",
         [E_EXISTS] = "this node already has a log and a data partition; a second needs the node to be a member of "
-                     "a cluster whose /data is on disks (see `status` and `fs status`)",
+                     "a cluster that has finalized its upgrade (see `status` and `upgrade status`)",
         [E_RANGE] = "it is smaller than 6 MiB, or 10 MiB for a further disk; encryption needs 2 MiB more",
         [E_READ_ONLY] = "it is read-only"};
     return fail("cannot initialise %s: %s", name_of(row).bytes, reasons[err] ? reasons[err] : os_error_text(err));
