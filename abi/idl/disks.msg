@@ -25,12 +25,7 @@ op exercise 4 "Read 64 KiB at this many thousandths of the index-th disk, then f
   out u32 flush_error
   fail E_NOT_FOUND, E_RANGE, E_IO
 
-op open_data 5 "The block endpoint of the data partition on the index-th disk"
-  in  u32 index
-  out handle block
-  fail E_IO
-
-op add 6 "As `init`, but also if this node has a data partition. Releases up to 0.4 may take the new one for that"
+op add 6 "As `init`, but also if this node has a data partition"
   in  u32 index
   in  string serial[40]
   fail E_NOT_FOUND, E_BUSY, E_IO, E_RANGE, E_READ_ONLY
@@ -47,7 +42,7 @@ op open_log 8 "As `open` for a log, with its key if it is encrypted. Sector 0 fo
   out bytes key[64]
   fail E_NOT_FOUND, E_AGAIN, E_IO, E_ACCESS
 
-op open_store 9 "As `open_data`, with the partition's key if it is encrypted. Sector 0 follows the header. E_AGAIN: it has no key at present"
+op open_store 9 "The block endpoint of the data partition on the index-th disk, with its key if it is encrypted. Sector 0 follows the header. E_AGAIN: it has no key at present"
   in  u32 index
   out handle block
   out bytes key[64]

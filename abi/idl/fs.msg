@@ -9,14 +9,6 @@ op status 2 "struct fs_status, then one struct fs_store_row for each store that 
   lend out report
   fail E_IO
 
-op where 3 "struct fs_piece rows: the inode (at position 0), then the file's chunks. `next` is 0 after the last"
-  in  u64 position
-  in  bool verify
-  in  string path[1023]
-  out u64 next
-  out bytes rows[3840]
-  fail E_NO_ENTRY, E_NOT_DIRECTORY, E_SYMLINK, E_IO, E_CORRUPT
-
 op scrub 4 "Ask every store to verify and repair all that it holds; `status` shows the progress"
   fail E_IO
 

@@ -95,11 +95,6 @@ op counter 24 "A file whose reads and writes are 64-bit counts (enum counter_typ
   out handle file
   fail E_FULL
 
-op old_memory 30 "For the process server: the Memory of a named object as programs of release 0.2 lay it out"
-  in  u64 inode
-  out handle memory
-  fail E_NO_ENTRY, E_FULL
-
 op reserve 31 "For the job server: files created below a directory count against `bytes` of reserved memory, until it is removed or `bytes` is 0. Other files must leave what is reserved of `node_bytes`"
   in  u64 bytes
   in  u64 node_bytes

@@ -16,7 +16,6 @@
 
 #define USER_SERVICE_PREFIX "user-"
 #define BADGE_USER_ROLE     (1ull << 62)
-#define MODE_USER_OWNS      (1u << 31) /* inside a file server: in the mode of a file that the role creates */
 #define LABEL_USER_ROLE     (1u << 31) /* in the label of the Budget of each of its processes */
 #define LABEL_ACCOUNT       (1u << 30) /* with it: the label's upper half is an account's id */
 #define LOGIN_SERVICE       USER_SERVICE_PREFIX "login" /* what cluster.node_service gives an account for "process" */

@@ -7,8 +7,8 @@
 #define SHOAL_RELEASE                  SHOAL_RELEASE_OF(0u, 9u)
 #define SHOAL_RELEASE_TEXT             "0.9"
 
-/* The program ABI: system calls, messages and their structures. It only grows, so a program that was built for version
- * N runs on every node whose version is N or higher. */
+/* The program ABI: system calls, messages and their structures. It rises when programs must be linked again, and a node
+ * refuses a program that is stamped with another one (os/stamp.h). */
 #define SHOAL_ABI_VERSION 2u
 
 /* A row of cluster.versions. release, abi and image are 0 for a node that is not reachable. */

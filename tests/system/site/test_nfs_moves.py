@@ -4,18 +4,13 @@ import itertools
 import json
 import os
 import shlex
-import tempfile
 from pathlib import Path
 
 import movable
 import pytest
-from access_clients import TOP, Visitor, ok, run
-from further_disks import attach
+from access_clients import Visitor, ok, run
 from images import SHELL, add_image, debian_image
-from job_cluster import Shell
-from limits import HANG_S
-from nfs_site import HOST, SWITCH_PORT, GaneshaServer, cluster_with_server, needs_ganesha, with_each_server
-from shoalcluster.client import Cluster
+from nfs_site import HOST, SWITCH_PORT, cluster_with_server, needs_ganesha, with_each_server
 
 UID, GID = 1001, 2000
 NUMBERS = itertools.count()

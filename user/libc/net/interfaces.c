@@ -82,7 +82,7 @@ static err_t add_nic(struct list *list, handle_t net)
     if (err || !mac)
         return err;
     uint8_t dns[NET_INTERFACE_DNS_MAX];
-    (void)net_interface(net, DEADLINE_NEVER, &mtu, NULL, dns, sizeof dns, NULL); /* an earlier release lacks it */
+    (void)net_interface(net, DEADLINE_NEVER, &mtu, NULL, dns, sizeof dns, NULL);
     add_link(list, NIC_FLAGS, mac, mtu);
     if (address)
         add_ipv4(list, NIC_FLAGS, address, mask);

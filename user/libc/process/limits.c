@@ -13,8 +13,6 @@
 
 #define UNLIMITED {RLIM_INFINITY, RLIM_INFINITY}
 
-/* The C library of releases up to 0.3 has a table of this size, and believes the limit that it inherits. So it gets no
- * higher one, and the true limit travels in struct inherited_more. */
 #define FDS_USUAL 16384
 
 struct ended_usage children_usage;
@@ -76,9 +74,6 @@ struct process_usage process_own_usage(bool with_memory)
 void limits_save(struct inherited *to)
 {
     memcpy(to->limits, limits, sizeof to->limits);
-    for (int i = 0; i < 2; i++)
-        if (to->limits[RLIMIT_NOFILE][i] > FDS_USUAL)
-            to->limits[RLIMIT_NOFILE][i] = FDS_USUAL;
     to->nice = (int16_t)process_own_usage(false).nice;
     to->umask = (uint16_t)(0777 & ~file_creation_mode(0777));
 }

@@ -252,14 +252,6 @@ static err_t handle_open_log(struct request *r, const struct disks_open_log_in *
     return E_OK;
 }
 
-static err_t handle_open_data(struct request *r, const struct disks_open_data_in *in, struct disks_open_data_out *out)
-{
-    if (in->index >= inventory.count || !is_open(&inventory.disks[in->index], DISK_ROLE_DATA))
-        return E_IO;
-    out->block_give = true;
-    return open_contents(&inventory.disks[in->index], DISK_ROLE_DATA, &out->block);
-}
-
 static err_t handle_open_store(struct request *r, const struct disks_open_store_in *in,
                                struct disks_open_store_out *out)
 {
@@ -419,7 +411,6 @@ _Noreturn void os_main(const struct startup *startup)
                                                  .list = handle_list,
                                                  .init = handle_init,
                                                  .exercise = handle_exercise,
-                                                 .open_data = handle_open_data,
                                                  .add = handle_add,
                                                  .health = handle_health,
                                                  .open_log = handle_open_log,

@@ -4,7 +4,7 @@
  * stopped.
  *   2. Any other node waits until the lowest node that coordinates says so, and then says so too.
  *   3. A node that does not answer has gone already. One that has not begun to stop by the deadline is not waited for.
- *      One that is stopping has its own time limits. A node of release 0.6 or earlier never coordinates. */
+ *      One that is stopping has its own time limits. */
 #include "server.h"
 
 #include <base/assert.h>

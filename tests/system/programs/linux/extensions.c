@@ -735,18 +735,6 @@ static void lasting_messages(void)
     CHECK(syscall(SYS_futex, words + 1, FUTEX_WAKE, 1) >= 0 && status_of(waiter) == 0);
 }
 
-/* What a checkpoint cannot hold below format level 7 is refused as in release 0.5, until $STOP exists. */
-static void before_level_7(void)
-{
-    const int file = memfd_create("sealed", MFD_ALLOW_SEALING), fd = socket(AF_UNIX, SOCK_STREAM, 0);
-    int p[2];
-    FAILS(fcntl(file, F_ADD_SEALS, F_SEAL_GROW), EINVAL);
-    FAILS(pipe2(p, O_DIRECT), EINVAL);
-    FAILS(pass_credentials(fd), ENOPROTOOPT);
-    await_file(getenv("STOP"), -1);
-    CHECK(write(file, "x", 1) == 1 && sealed_page(F_SEAL_GROW) >= 0 && !pipe2(p, O_DIRECT) && !pass_credentials(fd));
-}
-
 /* With $STOP, it prints "ready" halfway and waits for that file. */
 static void lasting_state(void)
 {
@@ -793,4 +781,4 @@ const struct test extension_tests[] = {TEST(mixed_locks),
                                        TEST(late_credentials),
                                        TEST(lasting_messages),
                                        {0}};
-const struct test staged_tests[] = {TEST(foreign_sender), TEST(before_level_7), {0}};
+const struct test staged_tests[] = {TEST(foreign_sender), {0}};

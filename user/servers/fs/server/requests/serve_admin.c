@@ -20,18 +20,6 @@ static err_t on_holders(struct request *r, const struct fs_holders_in *in, struc
     return err;
 }
 
-static err_t on_where(struct request *r, const struct fs_where_in *in, struct fs_where_out *out)
-{
-    struct inode inode;
-    struct array rows = {0};
-    TRY(request_look_up(r, in->path, &inode));
-    out->next = in->position;
-    err_t err = inspect_pieces(&the_fs, &inode, in->verify, &out->next, &rows);
-    value_drop(inode.value);
-    out->rows = request_output(r, &rows, &out->rows_length);
-    return err;
-}
-
 static err_t on_status(struct request *r, const struct fs_status_in *in, struct fs_status_out *out)
 {
     struct fs_status status;
@@ -142,7 +130,6 @@ const struct fs_server admin_handlers = {.holders = on_holders,
                                          .disks = on_disks,
                                          .scan = on_scan,
                                          .drain = on_drain,
-                                         .where = on_where,
                                          .sync = on_sync,
                                          .scrub = on_scrub,
                                          .scrubbing = on_scrubbing,
