@@ -42,7 +42,7 @@ $(LIBC)/newlib.stamp: user/libc/rules.mk $(call patches_of,newlib) $(THIRD)/newl
 NEWLIB_REPAIRED := $(addprefix $(LIBC)/newlib/,strerror.o strsignal.o)
 NEWLIB_COMPILE = $(COMPILE) $(USER_CFLAGS) $(OLDER_STANDARD) -w -D_COMPILING_NEWLIB -DREENTRANT_SYSCALLS_PROVIDED -DMISSING_SYSCALL_NAMES $(USER_INCLUDE_C)
 $(NEWLIB_REPAIRED): $(LIBC)/newlib.stamp $(NEWLIB_STAMP) $(FLAGS)
-	@$(NEWLIB_COMPILE) -iquote $(NEWLIB_SOURCE)/string -c $(@:.o=.c) -o $@
+	@$(NEWLIB_COMPILE) -Dsiprintf=sprintf -iquote $(NEWLIB_SOURCE)/string -c $(@:.o=.c) -o $@
 $(LIBC)/shared_heap.o: user/libc/allocators/shared_heap.c $(LIBC)/newlib.stamp $(NEWLIB_STAMP) $(FLAGS) | $(IDL_STAMP)
 	@$(NEWLIB_COMPILE) -fno-builtin -D_LIBC -isystem $(LIBC)/newlib $(USER_INCLUDE_OS) -c $< -o $@
 

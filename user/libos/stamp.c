@@ -7,7 +7,8 @@
 /* Its segment has so many bytes before the entry point, and from there on. Releases up to 0.8 made no stamps. */
 static const char *refusal_at(const uint8_t *entry, uint64_t before, uint64_t after)
 {
-    static const uint8_t entry_up_to_0_6[] = {0x31, 0xed, 0x48, 0x83, 0xe4, 0xf0}; /* xorl %ebp, %ebp; andq $-16, %rsp */
+    static const uint8_t entry_up_to_0_6[] = {0x31, 0xed, 0x48,
+                                              0x83, 0xe4, 0xf0}; /* xorl %ebp, %ebp; andq $-16, %rsp */
     if (after >= sizeof entry_up_to_0_6 && memcmp(entry, entry_up_to_0_6, sizeof entry_up_to_0_6) == 0)
         return "built for Shoal 0.6 or earlier; rebuild it";
     struct program_stamp stamp;

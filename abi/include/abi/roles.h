@@ -16,8 +16,8 @@
 
 #define USER_SERVICE_PREFIX "user-"
 #define BADGE_USER_ROLE     (1ull << 62)
-#define LABEL_USER_ROLE     (1u << 31) /* in the label of the Budget of each of its processes */
-#define LABEL_ACCOUNT       (1u << 30) /* with it: the label's upper half is an account's id */
+#define LABEL_USER_ROLE     (1u << 31)                  /* in the label of the Budget of each of its processes */
+#define LABEL_ACCOUNT       (1u << 30)                  /* with it: the label's upper half is an account's id */
 #define LOGIN_SERVICE       USER_SERVICE_PREFIX "login" /* what cluster.node_service gives an account for "process" */
 
 /* Cluster keys: an account's name under its id, and its id under its name. They are never deleted. */

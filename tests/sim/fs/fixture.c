@@ -1,4 +1,5 @@
-/* A stored partition of each released format must stay readable. Format 1 is converted, unless the store is to keep it. */
+/* A stored partition of each released format must stay readable. Format 1 is converted, unless the store is to keep it.
+ */
 #include "sim.h"
 #include "store/store.h"
 

@@ -1,8 +1,8 @@
 /* Stores of format 1, which only release 0.2 has made. While world.keeps_format1, a blank disk gets that format, and a
  * conversion finds no space. */
+#include "store/format1/format1.h"
 #include "../wrap.h"
 #include "sim.h"
-#include "store/format1/format1.h"
 #include "store/format2/format2.h"
 
 #define LOG_BYTES (4u << 20)

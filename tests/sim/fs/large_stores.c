@@ -120,7 +120,7 @@ void scenario_paged_bitmap(void)
 void scenario_large_mount(void)
 {
     const bool has_summary = below(2);
-    world.server_bytes = 38 * MIB; /* on a node of 128 MiB */
+    world.server_bytes = 38 * MIB;      /* on a node of 128 MiB */
     world.keeps_format1 = !has_summary; /* a converted store has none, like one of release 0.4 */
     start_cluster(1, has_summary ? 20000000000000 : 64ull << 30, false);
     OK(write_file(on(1), "file", 0, pattern(1, MIB)));

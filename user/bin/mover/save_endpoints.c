@@ -225,8 +225,7 @@ static uint64_t save_socket(const struct object *o)
         require_in_task(o, s->peer_badge, "has a Unix socket that is connected to a process outside the task");
     if (s->connected && !s->was_connection && s->family != SOCKET_UNIX)
         memset(s->local.ip, 0, sizeof s->local.ip);
-    if (s->bound && !s->was_connection && !is_on_every_node(&s->local) &&
-        !listener_follows_node(s))
+    if (s->bound && !s->was_connection && !is_on_every_node(&s->local) && !listener_follows_node(s))
         refuse("has a socket that is bound to this node's own address");
     IMAGE_ADD(RECORD_SOCKET, o->id, s);
     if (s->bound && s->family == SOCKET_UNIX)
@@ -235,7 +234,7 @@ static uint64_t save_socket(const struct object *o)
         do
             image_add(RECORD_MESSAGE, o->id, message.record, message.bytes);
         while (server_save(o->copy, SAVED_MESSAGE, number, message.next, &message));
-        if (            server_save(o->copy, (enum saved_kind)SAVED_SENDER, number, 0, &message))
+        if (server_save(o->copy, (enum saved_kind)SAVED_SENDER, number, 0, &message))
             image_add(RECORD_SENDER, o->id, message.record, message.bytes);
     }
     return a.next;

@@ -264,8 +264,8 @@ static err_t pack_strings(struct program *p, char *const *for_runtime, char *con
     return E_OK;
 }
 
-/* An errno value could not tell the reason, and a shell would run the file as a script. So bin/loader starts in its place
- * and says why, as Linux's dynamic loader does for a missing version of a library. */
+/* An errno value could not tell the reason, and a shell would run the file as a script. So bin/loader starts in its
+ * place and says why, as Linux's dynamic loader does for a missing version of a library. */
 static err_t open_refuser(struct program *p, const char *program, const char *refusal)
 {
     char *const words[] = {"loader", (char *)program, (char *)refusal, NULL};

@@ -6,5 +6,4 @@
             ": jmp " #function "; .popsection")
 
 ALSO_CALLED(fprintf, fiprintf);
-ALSO_CALLED(sprintf, siprintf);
 ALSO_CALLED(sscanf, siscanf);

@@ -84,8 +84,7 @@ static void save_locks(const struct object *o)
 void data_file_save(const struct object *o)
 {
     struct data_file file;
-    const err_t err = recovery_save(o->copy, DEADLINE_NEVER, capture.final, mover.authority, &file,
-                                    sizeof file, NULL);
+    const err_t err = recovery_save(o->copy, DEADLINE_NEVER, capture.final, mover.authority, &file, sizeof file, NULL);
     if (err == E_AGAIN)
         refuse("has lost a write or a lock in " STORE_MOUNT ", and has not learned that yet");
     must(err, "save a file that it has open in " STORE_MOUNT);

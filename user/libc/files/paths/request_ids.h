@@ -4,7 +4,8 @@
  * - A process that has dropped the user id 0 (ids_are_dropped) gets all of the rules. One that was started with other
  *   ids gets only those of open, access and chown, because nothing has prepared its directories.
  * - A process with its role's ids sends plain requests, except for access.
- * - A small server, such as that of a terminal, refuses the ids. It gets the plain request, and checks only the role. */
+ * - A small server, such as that of a terminal, refuses the ids. It gets the plain request, and checks only the role.
+ */
 #pragma once
 
 #include <abi/file_ids.h>

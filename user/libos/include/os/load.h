@@ -47,8 +47,8 @@ struct loaded {
 #define LOAD_STACK_BYTES         (256u * 1024u)
 #define LOAD_PROGRAM_STACK_BYTES (8u * 1024u * 1024u)
 
-/* E_BAD_IMAGE: not a program of this ABI; *why_out (may be NULL) says why. E_TOO_LONG: arguments and environment together are more
- * than STARTUP_ARGUMENTS_MAX. */
+/* E_BAD_IMAGE: not a program of this ABI; *why_out (may be NULL) says why. E_TOO_LONG: arguments and environment
+ * together are more than STARTUP_ARGUMENTS_MAX. */
 err_t os_load(const struct load *load, struct loaded *loaded_out, const char **why_out);
 
 err_t os_load_run(const struct loaded *loaded);

@@ -35,8 +35,8 @@ static err_t mark(struct removal *r, const char *value)
 {
     char key[ACCOUNT_REMOVED_KEY_BYTES], text[CONTROL_TEXT_BYTES];
     struct control *c = r->control;
-    const err_t err = shoal_put(c->cluster, shoal_in_ms(CLUSTER_LIMIT_MS), os_account_removed_key(r->who.account, key), value,
-                        (uint32_t)strlen(value), SHOAL_ANY_REVISION, NULL);
+    const err_t err = shoal_put(c->cluster, shoal_in_ms(CLUSTER_LIMIT_MS), os_account_removed_key(r->who.account, key),
+                                value, (uint32_t)strlen(value), SHOAL_ANY_REVISION, NULL);
     if (err)
         return control_fail(c, err, "%s", control_error_text(c->cluster, err, text));
     return E_OK;

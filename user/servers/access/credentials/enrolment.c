@@ -5,8 +5,8 @@
 #include "self_service.h"
 
 #include <base/assert.h>
-#include <base/try.h>
 #include <base/levels.h>
+#include <base/try.h>
 #include <control/cluster.h>
 #include <os/account.h>
 #include <os/account_site.h>

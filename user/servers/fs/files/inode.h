@@ -89,10 +89,10 @@ struct inode {
                 struct slice birth;   /* of a directory or shard; see birth.c */
             };
             struct slice tenure, lock_count;
-            struct slice xattrs;             /* a set of abi/xattr.h */
-            struct slice arbiter;            /* see order/terms.h */
-            struct slice receipts;           /* see joint/joint.h */
-            struct slice placements;         /* likewise */
+            struct slice xattrs;     /* a set of abi/xattr.h */
+            struct slice arbiter;    /* see order/terms.h */
+            struct slice receipts;   /* see joint/joint.h */
+            struct slice placements; /* likewise */
         };
         struct slice parts[12];
     };

@@ -48,7 +48,7 @@ void upgrade_task(struct fs *fs, void *argument)
     while (!s->format || s->format->version == 1) {
         struct grant grant;
         uint64_t duration = 0;
-        if (s->format && !s->corrupt &&             host_lock(fs, name, false, 0, &grant) == E_OK) {
+        if (s->format && !s->corrupt && host_lock(fs, name, false, 0, &grant) == E_OK) {
             if (others_are_up(drive, &awaited)) {
                 uint64_t started = host_now();
                 replica_call(fs, (struct rpc_header){.op = RPC_UPGRADE, .store = s->id}, NO_BYTES, NULL);

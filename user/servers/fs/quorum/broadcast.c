@@ -114,8 +114,7 @@ void broadcast_around(struct broadcast *b)
     struct node_set forwarders, silent = b->unanswered;
     uint32_t count = 0;
     node_set_remove(&silent, b->fs->node);
-    if (node_set_is_empty(&silent) ||
-        fs_find_nodes_up(b->fs, &forwarders) != E_OK)
+    if (node_set_is_empty(&silent) || fs_find_nodes_up(b->fs, &forwarders) != E_OK)
         return;
     node_set_subtract(&forwarders, &silent);
     node_set_remove(&forwarders, b->fs->node);

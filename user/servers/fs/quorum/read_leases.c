@@ -26,7 +26,6 @@
 #include "quorum/register.h"
 #include "store/grantor.h"
 
-
 static_assert(LEASE_GRANTED > LEASE_HELD_S * NS_PER_S, "the holder's term ends before the grantor's");
 
 struct grantor {

@@ -23,7 +23,7 @@ struct lease_moment {
 struct held_leases {
     struct array grantors;             /* by node */
     uint64_t written[OWN_WRITE_SLOTS]; /* by id: when this server last sent an accept */
-    struct array relied; /* struct relied_grantor */
+    struct array relied;               /* struct relied_grantor */
 };
 
 /* What uses leased registers without asking leases_cover each time (rule 10). Neither function blocks. */

@@ -30,8 +30,8 @@ enum open_kind {
 
 struct open_file {
     uint8_t kind;
-    uint16_t flags;   /* enum open_flags */
-    uint32_t user;    /* who opened it; 0: the admin role */
+    uint16_t flags; /* enum open_flags */
+    uint32_t user;  /* who opened it; 0: the admin role */
     uint32_t index;
     uint32_t name; /* of OPEN_MEMORY: the node by which it was opened; 0: it gives no events */
     uint64_t position;

@@ -25,8 +25,8 @@
 #include <pager/cache_table.h>
 #include <string.h>
 
-#define CLONE_RIGHTS  (MAPPER_RIGHTS | RIGHT_WRITE | RIGHT_MANAGE)
-#define LARGE_PAGES   64u
+#define CLONE_RIGHTS (MAPPER_RIGHTS | RIGHT_WRITE | RIGHT_MANAGE)
+#define LARGE_PAGES  64u
 
 static const uint8_t zeros[PAGE_BYTES];
 static uint32_t memory_count;   /* when an owner's share is used up, unused ones move back to the pool */

@@ -41,7 +41,7 @@ struct memfs_users {
 struct memfs_node {
     uint8_t kind; /* enum file_kind; 0: free */
     bool linked;
-    bool shared;     /* see `memory` */
+    bool shared;              /* see `memory` */
     bool promoted;            /* it has `memory` because of its size */
     bool given, granted;      /* others may have a handle to `memory`; a grant */
     bool is_proxy, has_label; /* see proxies.c and events.c */

@@ -486,8 +486,7 @@ const struct directory_server directory_handlers = {.open_at = tree_open,
                                                     .readlink_at = tree_readlink,
                                                     .advance = vfs_serve_advance};
 
-const struct names_server tree_handlers = {
-    VFS_NAMES_HANDLERS,       .space = tree_space,          .bind = devices_bind,     .pipe = tree_pipe,
-    .counter = counters_make, .reserve = tasks_reserve, .sponsor = tasks_sponsor,
-    .usage = tasks_usage,     .clone = tasks_clone,         .view = views_make,       .leave = views_leave,
-    .origin = views_origin};
+const struct names_server tree_handlers = {VFS_NAMES_HANDLERS,       .space = tree_space,      .bind = devices_bind,
+                                           .pipe = tree_pipe,        .counter = counters_make, .reserve = tasks_reserve,
+                                           .sponsor = tasks_sponsor, .usage = tasks_usage,     .clone = tasks_clone,
+                                           .view = views_make,       .leave = views_leave,     .origin = views_origin};

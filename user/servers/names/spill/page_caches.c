@@ -283,8 +283,7 @@ static bool needs_page_cache(const struct memfs_node *node, uint64_t bytes)
     uint64_t left = memfs_pages_left(&memfs, node->content);
     if (area->reserved_pages)
         left = smaller(left, excess(area->reserved_pages, area->memory_pages));
-    return excess(pages_for(bytes), node->quota.pages) > left / 2 &&
-           !(node->memory && mapping_is_in_use(node));
+    return excess(pages_for(bytes), node->quota.pages) > left / 2 && !(node->memory && mapping_is_in_use(node));
 }
 
 /* E_FULL from these two: the file gets no page cache. */

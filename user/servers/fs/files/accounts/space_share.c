@@ -6,8 +6,8 @@
  *    leaves, for a minute, without asking again. It refuses only after a new reading.
  * 3. While the stores cannot tell the usage, it goes on from the last reading, or from zero.
  * 4. A payer is exempt if an admin has set its limit on bytes, even to "none". So is a file whose group has one.
- * 5. A /data of release 0.6 or earlier has no shares until an admin enables them, so that an upgrade takes no space from
- *    an account. */
+ * 5. A /data of release 0.6 or earlier has no shares until an admin enables them, so that an upgrade takes no space
+ * from an account. */
 #include "files/accounts/space_share.h"
 #include "files/accounts/quota.h"
 #include "files/accounts/removals.h"

@@ -38,7 +38,7 @@ struct PACKED offer_part {
 enum offer_flags {
     OFFER_CLEARS_SET_IDS = 1,
     OFFER_KEEPS_TENURE = 2,
-    OFFER_IS_URGENT = 4     /* see rule 7 */
+    OFFER_IS_URGENT = 4 /* see rule 7 */
 };
 
 /* An offer begins with this, and then has its pieces. */

@@ -11,7 +11,7 @@
 
 struct permit_holder {
     uint32_t node;
-    uint8_t whole; /* bits of enum permit_access */
+    uint8_t whole;  /* bits of enum permit_access */
     bool is_silent; /* it has not answered a recall since its last permit */
     uint64_t batch, heard_at;
     struct array ranges; /* struct permit_range, that it may have written */
@@ -162,8 +162,8 @@ static void give_permit(struct fs *fs, struct permit_table *table, struct envelo
         if (other->node != envelope->node && excludes_whole(other, request.access))
             is_whole = false;
     }
-    const bool is_recalled = !is_whole && host_now() < table->contended_until &&
-                             rpc_is_slow(fs, envelope->node, table->id);
+    const bool is_recalled =
+        !is_whole && host_now() < table->contended_until && rpc_is_slow(fs, envelope->node, table->id);
     struct permit_holder *holder = holder_of(table, envelope->node);
     if (is_newer(request.batch, holder)) {
         holder->batch = request.batch;

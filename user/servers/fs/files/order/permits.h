@@ -92,8 +92,8 @@ struct write_order {
     uint64_t tidy_at; /* From this time on, a request has the tables tidied. It is DEADLINE_NEVER during that work. */
 };
 
-/* permits.c. If this is true, no other node has uncommitted writes that matter for this access, unless a newer inode has another
- * term. */
+/* permits.c. If this is true, no other node has uncommitted writes that matter for this access, unless a newer inode
+ * has another term. */
 bool permits_has_whole(const struct file *file, enum permit_access access);
 /* Blocks; the caller does not hold the file's mutex. Afterwards other nodes have committed their earlier writes to the
  * range. After a success the caller must call permit_end. */

@@ -1,6 +1,7 @@
 /* The keys of one direction of a connection between file servers.
  *   - Each record has a word with its length and marks, which the tag covers. The nonce counts the records.
- *   - After RENEWAL_BYTES the sender marks a record LAST_UNDER_KEY. Both ends then derive new keys, and erase the old. */
+ *   - After RENEWAL_BYTES the sender marks a record LAST_UNDER_KEY. Both ends then derive new keys, and erase the old.
+ */
 #pragma once
 
 #include <seal/cipher.h>
@@ -10,7 +11,7 @@
 #define LAST_UNDER_KEY (1u << 29)
 #define RECORD_LENGTH  (LAST_UNDER_KEY - 1)
 
-#define RENEWAL_BYTES  (16ull << 20)
+#define RENEWAL_BYTES (16ull << 20)
 
 struct record_keys {
     uint8_t secret[SEAL_KEY_BYTES];

@@ -48,6 +48,7 @@ struct format1 {
 };
 
 /* records.c */
+void format1_sync(struct store *s);
 /* Where a chunk's data is, as a block of the partition. */
 uint64_t format1_locate(struct store *s, uint64_t chunk);
 

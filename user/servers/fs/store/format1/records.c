@@ -2,7 +2,6 @@
 #include "peers/roster.h"
 #include "store/format1/format1.h"
 
-
 struct PACKED superblock1 {
     struct superblock common;
     uint64_t log_bytes;
@@ -162,7 +161,7 @@ static struct usage usage(struct store *s)
 }
 
 /* Chunk data reaches the medium before the index rows that name it. */
-static void format1_sync(struct store *s)
+void format1_sync(struct store *s)
 {
     struct format1 *v1 = s->v1;
     if (v1->wrote_chunks)
