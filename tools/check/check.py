@@ -44,12 +44,11 @@ CPPCHECK_IGNORED_13 = ("normalCheckLevelMaxBranches", "internalAstError", "legac
                        "nullPointer:lib/sched/private.h", "nullPointer:net/port/checksum.c",
                        "nullPointer:user/servers/access/connections/admission.c", "identicalInnerCondition:lib/sched/jobs/retry.c",
                        "invalidPrintfArgType_s:user/bin/hw/disk.c", "memleak:user/libc/memory/malloc.c",
-                       "getsCalled:user/libc/reentrant.c", "uselessAssignmentPtrArg:user/servers/fs/store/format2/tails.c")
+                       "uselessAssignmentPtrArg:user/servers/fs/store/format2/tails.c")
 # False findings: a returned pointer taken for a condition, code after the mover's noreturn fail(), an offset within an IPv6
 # address, and a designator taken for an assignment.
 CPPCHECK_FALSE = ("identicalInnerCondition:lib/sched/plan/owners.c", "nullPointer:user/bin/mover/data/restore_files.c",
                   "nullPointerArithmetic:user/bin/mover/mover.h", "ctuArrayIndex:user/libc/net/inet.c",
-                  "unknownEvaluationOrder:user/lib/vfs/owners.c",
                   "arithOperationsOnVoidPointer:drivers/linux/arch/*")  # Linux's dialect of C defines them
 CPPCHECK = ["cppcheck", "-q", "--std=c11", "--enable=warning,performance,portability", "--inline-suppr", "--error-exitcode=1",
             "--template={file}:{line}: {message} [{id}]",

@@ -70,7 +70,7 @@ def test_a_subject_has_the_system_tests_of_its_folder() -> None:
 
 @pytest.mark.parametrize("path, subject", [
     ("user/bin/shoal/slurm/submit/sbatch.c", "slurm"), ("kernel/mm/cache.c", "paging"), ("user/servers/names/main.c", "paging"),
-    ("user/lib/vfs/owners.c", "storage"), ("user/lib/control/rules.mk", "access"), ("user/libos/ring_server.c", "programs"),
+    ("user/lib/vfs/rules.c", "storage"), ("user/lib/control/rules.mk", "access"), ("user/libos/ring_server.c", "programs"),
     ("tests/system/kernel/size.c", "kernel"), ("tests/system/storage/database.sh", "backup"),
     ("kernel/cluster/rings.c", "faults")])
 def test_a_source_selects_its_whole_subject(path: str, subject: str) -> None:

@@ -26,7 +26,7 @@ struct packet {
 
 static struct node machines[CLUSTER_NODES_MAX + 1];
 struct world world = {
-    .nodes = machines, .server_bytes = 256u << 10, .locks_max = UINT32_MAX, .level = TABLES_LEVEL_NOW};
+    .nodes = machines, .server_bytes = 256u << 10, .locks_max = UINT32_MAX};
 static struct packet *packets; /* ordered by arrival */
 static struct event packet_sent;
 
@@ -326,11 +326,6 @@ err_t host_roster_put(struct fs *fs, struct slice roster, uint64_t if_revision)
     world.roster = buffer_join(roster, NO_BYTES);
     world.roster_revision++;
     return reach_raft(fs);
-}
-
-uint32_t host_format_level(struct fs *fs)
-{
-    return world.level;
 }
 
 static struct mark *find_mark(uint64_t store)

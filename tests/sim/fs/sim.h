@@ -121,7 +121,6 @@ struct world {
     const char *refused_resource; /* of the last refusal for a share, or NULL */
     struct array scratch_places;  /* that the nodes' name spaces hold */
     err_t scratch_held_error;
-    uint32_t level;      /* the cluster's format level */
     const char *fixture; /* a partition to check, or "-" to write a new one to standard output */
     uint64_t (*delay_of)(uint32_t from, const struct envelope *); /* or NULL. DEADLINE_NEVER loses the message */
     void (*on_tick)(void); /* or NULL. It is called every few milliseconds, and must not block */

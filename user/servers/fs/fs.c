@@ -5,13 +5,6 @@
 
 #define SHORT_WAIT NS_PER_S /* for a mutex, after which a call still makes its own attempt: the outage may be over */
 
-bool fs_has_level(struct fs *fs, uint32_t level)
-{
-    if (fs->level < level)
-        fs->level = host_format_level(fs);
-    return fs->level >= level;
-}
-
 bool fs_is_in_large_cluster(struct fs *fs)
 {
     return host_node_count(fs) > NODES_MAX;

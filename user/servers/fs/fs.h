@@ -5,7 +5,6 @@
 #include "protocol.h"
 
 #include <base/hash_table.h>
-#include <base/levels.h>
 
 #define PATIENCE (20 * NS_PER_S) /* until an operation without a quorum fails */
 
@@ -27,7 +26,6 @@ struct fs {
     uint64_t incarnation; /* random; names this run of the server */
     uint64_t started_at;
     uint64_t last_token;
-    uint32_t level; /* the highest format level that the cluster was seen to have */
     char domain[32];
 
     /* peers/ */
@@ -89,7 +87,6 @@ struct retry {
  * has succeeded. So only an attempt's own error ends it. */
 #define WHILE_CONFLICTS ((struct retry){.deadline = DEADLINE_NEVER})
 
-bool fs_has_level(struct fs *fs, uint32_t level); /* blocks */
 /* In a *large* cluster, which has more than NODES_MAX nodes, routine work involves only the nodes of the roster. The
  * others are *clients*. A small cluster has none: all its nodes take part, also those without a store. */
 bool fs_is_in_large_cluster(struct fs *fs);

@@ -151,7 +151,6 @@ err_t host_space_shares_get(struct fs *fs);
 err_t host_tally_get(struct fs *fs, uint32_t user, struct tally *tally, uint64_t *revision);
 err_t host_quota_get(struct fs *fs, uint32_t user, uint32_t resource, uint64_t *limit);
 void host_share_refused(struct fs *fs, uint32_t user, const char *resource); /* as os_share_refused */
-uint32_t host_format_level(struct fs *fs);                                   /* 0 if it is not known */
 /* The cluster's lock service; these block. A grant ends with this server or with its node's lease, but never freezes
  * it. Deadline 0 only tries: E_BUSY if the lock is taken. */
 err_t host_lock(struct fs *fs, struct lock_name name, bool shared, uint64_t deadline, struct grant *grant);

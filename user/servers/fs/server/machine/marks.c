@@ -1,4 +1,4 @@
-/* What the store asks of the kernel's cluster service: the format level, marks and tallies. */
+/* What the store asks of the kernel's cluster service: marks and tallies. */
 #include "server/server.h"
 
 #include <idl/cluster.h>
@@ -11,13 +11,6 @@ struct listed_key {
     uint64_t revision;
     uint32_t value_bytes, key_bytes;
 };
-
-uint32_t host_format_level(struct fs *fs)
-{
-    uint8_t rows[CLUSTER_VERSIONS_ROWS_MAX];
-    uint32_t level = 0, length;
-    return UNLOCKED(cluster_versions(SERVICE, &level, rows, sizeof rows, &length)) ? 0 : level;
-}
 
 err_t host_mark_get(struct fs *fs, uint64_t store, uint64_t *mark, uint64_t *revision)
 {
