@@ -122,3 +122,16 @@ op skip_holes 16 "On an open file: the first offset from this one on that may ha
 op settle 17 "Wait for the calls on this node whose callers have ended, and commit all buffered writes. Afterwards no program that had ended before can change /data"
   in  handle authority
   fail E_NO_RIGHT, E_IO
+
+op begin 18 "Create the directory of a watched task, with the journal of this attempt. E_EXISTS: it has a directory already"
+  in  u64 task
+  in  u64 journal
+  in  u32 attempt
+  in  handle authority
+  fail E_NO_RIGHT, E_EXISTS, E_NO_ENTRY, E_FULL, E_IO
+
+op abandon 19 "Make a journal of a task on this node record nothing more, and free its space"
+  in  u64 task
+  in  u64 journal
+  in  handle authority
+  fail E_NO_RIGHT, E_IO

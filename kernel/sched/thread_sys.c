@@ -32,7 +32,7 @@ __attribute__((noinline)) static err_t copy_course(uint64_t to)
 {
     struct clock_course course;
     time_course(&course);
-    if (thread_current()->process->object.budget->mark.task) /* a copy would be wrong on the next node */
+    if (mark_is_movable(&thread_current()->process->object.budget->mark)) /* a copy would be wrong on the next node */
         course.span_ticks = 0;
     err_t err = copy_to_user(to, &course, sizeof course);
     while (err == E_BAD_POINTER && (kernel_is_shared() || pager_await())) {

@@ -231,6 +231,19 @@ void task_give_up(struct sched *s, struct sched_task *task, enum task_stop reaso
 /* Queues an ended task again. */
 void task_reopen(struct sched *s, struct sched_task *task);
 
+/* repeats.c */
+void repeat_place(const struct sched *s, struct sched_task *task);
+uint8_t repeat_flags(const struct sched_task *task); /* for the row that its node gets */
+/* Adds to a watched task's trace. No deeds: the undo that it owed is done. */
+void repeat_note(struct sched *s, struct sched_task *task, uint32_t deeds);
+/* Whether an attempt that has ended without a fault of its own may be followed by another. */
+bool repeat_is_safe(const struct sched_task *task);
+/* Before such a task is queued again, and before any task fails. */
+void repeat_owe_undo(struct sched_task *task);
+void repeat_forgo(struct sched *s, struct sched_task *task);
+/* False: no task of the job has failed because a repetition was not safe. */
+bool repeat_reason(const struct sched_job *job, char *to, uint32_t capacity);
+
 /* change.c. False, with a refusal, unless the job may have the dependencies of `spec`. */
 bool job_may_depend(const struct sched *s, const struct sched_job *job, const struct sched_spec *spec,
                     char refusal[JOB_TEXT_MAX + 1]);
@@ -592,6 +605,8 @@ bool moves_is_wanted(const struct sched_task *task);
 /* Of a running task, for another node. */
 void moves_demand(const struct sched *s, const struct sched_task *task, struct sched_demand *demand_out);
 /* The movable task that a node reports on. NULL: that is not, or no longer, an allocation. */
+struct sched_task *allocation_find(const struct sched *s, uint32_t node, uint64_t fence, uint64_t job,
+                                   uint32_t allocation);
 struct sched_task *moves_find(const struct sched *s, uint32_t node, uint64_t fence, uint64_t job, uint32_t allocation);
 void moves_forget(struct move_row *move); /* its checkpoints */
 /* `move` is the task's, or its job's. */

@@ -13,7 +13,7 @@ import history
 from shoalcluster.client import Cluster
 from shoalcluster.paths import ClusterError
 
-from . import faults, files, moving
+from . import faults, files, moving, scripts
 from .record import Recorder, now
 
 HANG_S = float(os.environ.get("HANG_S", "300"))
@@ -207,6 +207,7 @@ def run_round(seed, seconds, folder, build=None, out=sys.stdout, with_data=False
             field.files.start()
         field.whole()
         task = moving.Task(field.files) if with_moves else None
+        plain = scripts.Scripts(field.files) if field.files else None
         if task:
             task.start()
         say(f"{len(nodes)} nodes vote; {', '.join(f'{node}: {line}' for node, line in drifts(seed, nodes)) or 'true clocks'}")
@@ -214,11 +215,14 @@ def run_round(seed, seconds, folder, build=None, out=sys.stdout, with_data=False
         while episodes == 0 or time.monotonic() < started + seconds:
             if task:
                 task.move()
+            if plain:
+                plain.begin_episode()
             kinds.update(episode(field, with_data, None if episodes else first))
             episodes += 1
         recorder.stop()
         recorder.read_all(field.random.choice(nodes))
         moved = task.finish() if task else None
+        scripted = plain.finish() if plain else None
         if field.files:
             field.files.finish(field.random.choice(nodes))
             say(field.files.summary())
@@ -249,6 +253,6 @@ def run_round(seed, seconds, folder, build=None, out=sys.stdout, with_data=False
         print(words, file=out, flush=True)
     if field.files:
         print(f"  {field.files.summary()}", file=out, flush=True)
-    if moved:
-        print(f"  {moved}", file=out, flush=True)
+    for line in filter(None, (moved, scripted)):
+        print(f"  {line}", file=out, flush=True)
     return status == 0 and not (field.files and field.files.problems)

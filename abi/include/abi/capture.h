@@ -15,12 +15,17 @@ enum capture_op {
 #undef OP
 };
 
-/* What the Budgets of a movable task carry. New Budgets inherit it. */
+/* What the Budgets of a movable or a watched task carry. New Budgets inherit it. */
 struct task_mark {
-    uint64_t task;           /* its job and rank; 0: it is not movable */
+    uint64_t task;           /* its job and rank; 0: it is neither */
     uint64_t journal;        /* the number of the journal that records its changes to /data; 0: none */
     int64_t clock_offset_ns; /* its monotonic clock, less the node's */
 };
+
+static inline bool mark_is_movable(const struct task_mark *mark)
+{
+    return mark->task && !journal_is_of_watched(mark->journal);
+}
 
 enum object_traits { TRAIT_DEAD = 1, TRAIT_REMOTE = 2, TRAIT_KERNEL = 4, TRAIT_LOCK = 8, TRAIT_SEALED = 16 };
 

@@ -6,6 +6,7 @@
  *   - A file's contents and attributes are known by the token in its inode. A change by any other writer removes it.
  *   - What the task removes moves to the directory NUMBER.removed, unless the task has made it under this journal.
  *   - A journal that does not begin with CHANGE_BEGUN was abandoned. No checkpoint before its end can be restored.
+ *   - A watched task (abi/loss.h) does not wait for the record of a creation that a CHANGE_CREATING covers.
  *   - The members of a job write one journal, as one task. The first record of a byte or a name has its original,
  *     whichever node wrote that record. */
 #pragma once
@@ -46,7 +47,8 @@ enum change_kind {
     CHANGE_UNDOING,   /* text: the folder of an undo that begins */
     CHANGE_UNDONE,    /* all that precedes this was taken back, from the journal on whose number is `subject` */
     CHANGE_LOCKED,    /* the task asks for an exclusive lock on the inode */
-    CHANGE_XATTRS     /* follows the claim of an inode that has extended attributes: their set (abi/xattr.h) */
+    CHANGE_XATTRS,    /* follows the claim of an inode that has extended attributes: their set (abi/xattr.h) */
+    CHANGE_CREATING /* struct change_links: an entry of this directory with such an id is new, even without a record */
 };
 
 /* Followed by its body, padded to a multiple of 8. */
@@ -67,6 +69,11 @@ struct change_begun {
     uint64_t volume;
     uint32_t attempt;      /* not 0: it holds the first changes of this attempt, or the undo before them */
     uint32_t never_undone; /* the first change abandons it */
+};
+
+/* The link ids from `first` to below `end`, which only this journal's changes get. */
+struct change_links {
+    uint64_t first, end;
 };
 
 struct change_place {

@@ -11,6 +11,10 @@ enum {
     TASK_RESUMING = 16 /* it is to go back to a checkpoint or its start, and has not run in this allocation */
 };
 
+/* Only for its node, about a task that is not movable; see abi/loss.h. */
+#define TASK_WATCHED   TASK_LEAVING
+#define TASK_OWES_UNDO TASK_RESUMING
+
 /* With enum task_cause. */
 enum {
     TASK_MOVED = 68,        /* it ended here to continue from a checkpoint */

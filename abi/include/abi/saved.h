@@ -10,7 +10,7 @@
 /* A kind with several records is read from index 0 on, then from each `next`, until E_NOT_FOUND. */
 enum saved_kind {
     /* On the control handle of a task's first process. */
-    SAVED_TASK = 16,      /* load, before it starts: makes it movable, and answers with its Budget */
+    SAVED_TASK = 16,      /* load, before it starts: answers with its Budget. Subject 0 makes it movable */
     SAVED_MEMBER,         /* with its Budget. load: parents first; answers with the new serial */
     SAVED_STARTED,        /* load: `related` is the Process of the member whose serial is the subject */
     SAVED_PROCESS_HANDLE, /* save: what the badge in the subject stands for. load: mints such a handle */
@@ -61,7 +61,11 @@ enum saved_kind {
     SAVED_STATUS,
 
     /* load, on the name space: the task's files are restored, so copies from its earlier stay get new inode numbers. */
-    SAVED_ARRIVAL
+    SAVED_ARRIVAL,
+
+    /* load, on the name space. Answers whether a file in /tmp was last changed by the task that a struct saved_end
+     * names. Those of layers do not count, and those of scratch directories only with a subject. */
+    SAVED_CHANGES
 };
 
 /* An entry of the process table. */

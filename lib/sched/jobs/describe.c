@@ -181,10 +181,10 @@ static void reason_of(const struct sched *s, const struct sched_job *job, char *
                     job->count);
     else if (job_has_too_many_failures(job))
         base_format(to, capacity, "%u of %u tasks failed, so no more are started", job->failed, job->count);
-    else if (job->failed)
-        base_format(to, capacity, "%u of %u tasks failed", job->failed, job->count);
-    else if (!job->count && !job->stopped)
+    else if (!job->count && !job->stopped && !job->failed)
         base_format(to, capacity, "scaled to 0 tasks");
+    else if (job->failed && !repeat_reason(job, to, capacity))
+        base_format(to, capacity, "%u of %u tasks failed", job->failed, job->count);
 }
 
 static bool shows_node(const struct sched *s, const struct sched_task *task)

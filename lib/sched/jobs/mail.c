@@ -191,7 +191,9 @@ void mail_task_retires(struct sched *s, struct sched_task *task, bool has_failed
     if (!s->host.has_mail_relay || (!has_failed && !job->spec.mail_types))
         return;
     ended.state = TASK_ENDED;
-    const struct sched_outcome outcome = sched_outcome_of(&ended, s->host.task_status(&ended), job->stopped);
+    struct sched_outcome outcome = sched_outcome_of(&ended, s->host.task_status(&ended), job->stopped);
+    if (outcome.state == OUTCOME_PREEMPTED && s->level < LEVEL_FRESH_STARTS)
+        outcome.state = OUTCOME_NODE_FAIL;
     if (has_failed)
         tally_failure(job, task, outcome);
     if (tells_of_elements(job)) {

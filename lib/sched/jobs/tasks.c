@@ -6,8 +6,9 @@
 #define RERUN_MS         1000u  /* after a service exits with status 0 */
 #define STABLE_MS        60000u /* a service that ran for this long starts with no failures again */
 #define BATCH_RETRIES    3u
-#define EVICTIONS_MAX    8u /* of one rank, by nodes that run out of memory */
-#define START_RETRIES    6u /* under any restart policy, since the program has not run */
+#define EVICTIONS_MAX    8u  /* of one rank, by nodes that run out of memory */
+#define UNDO_RETRIES     12u /* they take some minutes, in which /data may come back */
+#define START_RETRIES    6u  /* under any restart policy, since the program has not run */
 
 void task_place(struct sched *s, struct sched_task *task, uint32_t node, uint32_t allocation)
 {
@@ -27,6 +28,7 @@ void task_place(struct sched *s, struct sched_task *task, uint32_t node, uint32_
     task->placed_ms = task->job->progress_ms = s->now_ms;
     task->job->is_aging = task->job->keeps_turn = task->is_inherited = false;
     task->stores_start = s->level >= LEVEL_TASK_STARTS && (task->move || task->job->count <= SCHED_SMALL_JOB);
+    repeat_place(s, task);
     task->ran_ms = 0;
     task->usage = (struct task_usage){0};
     task->memory_bytes = 0;
@@ -102,6 +104,7 @@ static void retire(struct sched *s, struct sched_task *task, bool failed)
 
 static void fail(struct sched *s, struct sched_task *task)
 {
+    repeat_forgo(s, task);
     task->job->failed++;
     s->dependency_news = true;
     if (task->row.cause == EXIT_NODE_LOST)
@@ -112,6 +115,10 @@ static void fail(struct sched *s, struct sched_task *task)
 void task_give_up(struct sched *s, struct sched_task *task, enum task_stop reason)
 {
     ASSERT(!task_is_allocated(task));
+    if (reason == TASK_STOP_GANG && task->row.stop == TASK_STOP_PREEMPT) { /* that says more than the others' ends */
+        fail(s, task);
+        return;
+    }
     task->row.stop = (uint8_t)reason;
     if (task_outcome(task) != ATTEMPT_FAILED)
         task->row.stop = TASK_STOP_RANK;
@@ -131,8 +138,10 @@ static uint32_t retry_limit(const struct sched_task *task)
 {
     const struct sched_spec *spec = &task->job->spec;
     uint32_t cause = task->row.cause, code = task->row.code, limit = spec->retries;
+    if (task->trace & TRACE_OWES_UNDO && (cause == TASK_NOT_RESTORED || cause == TASK_UNRESTORABLE))
+        return cause == TASK_NOT_RESTORED ? UNDO_RETRIES : 0;
     if (spec->restart == JOB_RESTART_NEVER)
-        limit = spec->rerun_lost && is_loss(cause) ? BATCH_RETRIES : 0;
+        limit = spec->rerun_lost && is_loss(cause) && repeat_is_safe(task) ? BATCH_RETRIES : 0;
     else if (limit == SCHED_RETRIES_UNSET)
         limit = spec->restart == JOB_RESTART_ALWAYS ? UINT32_MAX : BATCH_RETRIES;
     if (cause == TASK_NOT_STARTED && (code == E_FULL || (code == E_NO_MEMORY && !spec->memory_bytes)))
@@ -166,8 +175,9 @@ static void attempt_failed(struct sched *s, struct sched_task *task)
     struct sched_job *job = task->job;
     if (job_is_service(job) && s->now_ms - task->placed_ms >= STABLE_MS)
         task->failures = task->evictions = 0;
+    repeat_owe_undo(task);
     const bool is_own_failure = job->members && job->members->fate == FATE_FAILED; /* as judged when it ended */
-    if (!job->stopped && !is_own_failure && task_was_crowded_out(s, task))
+    if (!job->stopped && !is_own_failure && task_was_crowded_out(s, task) && repeat_is_safe(task))
         task_requeue(s, task, task_note_eviction(task));
     else if (!job->stopped && task_is_superseded(task)) /* the version that failed is on its way out */
         task_requeue(s, task, 0);
@@ -175,6 +185,21 @@ static void attempt_failed(struct sched *s, struct sched_task *task)
         task_requeue(s, task, backoff_ms(task));
     else
         fail(s, task);
+}
+
+/* For a movable task, moves.c has settled a preemption, and the member that has ended the others decides for all. */
+static void attempt_stopped(struct sched *s, struct sched_task *task)
+{
+    const enum task_stop stop = task->row.stop;
+    const bool is_unasked = !task->move && (stop == TASK_STOP_PREEMPT || stop == TASK_STOP_GANG) &&
+                            !(task->job->spec.mpi && task->job->failed);
+    if (is_unasked && !repeat_is_safe(task)) {
+        fail(s, task);
+        return;
+    }
+    if (is_unasked)
+        repeat_owe_undo(task);
+    task_requeue(s, task, 0);
 }
 
 static void settle(struct sched *s, struct sched_task *task, bool succeeded)
@@ -191,7 +216,7 @@ static void settle(struct sched *s, struct sched_task *task, bool succeeded)
     } else if (job->stopped && task->row.cause != EXIT_NODE_LOST) {
         retire(s, task, false);
     } else if (!job->stopped && task->row.stop) {
-        task_requeue(s, task, 0);
+        attempt_stopped(s, task);
     } else if (!succeeded) {
         attempt_failed(s, task);
     } else if (job_is_service(job)) {
@@ -297,7 +322,7 @@ uint32_t sched_changes(const struct sched *s, uint32_t node, uint64_t fence, uin
         if (task->position <= *position || task->row.fence != fence)
             continue;
         rows[count] = task->row;
-        rows[count++].flags |= task_amended_flag(task);
+        rows[count++].flags |= task_amended_flag(task) | repeat_flags(task);
         *position = task->position;
     }
     return count;

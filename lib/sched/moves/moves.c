@@ -251,12 +251,19 @@ void moves_note_refusal(const struct sched *s, struct sched_task *task, const ch
         base_format(move->reason, sizeof move->reason, "%s", reason);
 }
 
-struct sched_task *moves_find(const struct sched *s, uint32_t node, uint64_t fence, uint64_t job, uint32_t allocation)
+struct sched_task *allocation_find(const struct sched *s, uint32_t node, uint64_t fence, uint64_t job,
+                                   uint32_t allocation)
 {
     struct sched_task *task = first_task_on(s, node);
     while (task && (task->row.job != job || task->row.allocation != allocation))
         task = task->next_on_node;
-    return task && task->move && task->row.fence == fence && fence == s->fences[node - 1] ? task : NULL;
+    return task && task->row.fence == fence && fence == s->fences[node - 1] ? task : NULL;
+}
+
+struct sched_task *moves_find(const struct sched *s, uint32_t node, uint64_t fence, uint64_t job, uint32_t allocation)
+{
+    struct sched_task *task = allocation_find(s, node, fence, job, allocation);
+    return task && task->move ? task : NULL;
 }
 
 err_t sched_move_step(struct sched *s, uint32_t node, uint64_t fence, uint64_t job, uint32_t allocation,

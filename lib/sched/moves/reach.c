@@ -8,8 +8,13 @@
 err_t sched_reach(struct sched *s, uint32_t node, uint64_t fence, uint64_t job, uint32_t allocation, uint64_t journal,
                   uint32_t kinds, uint32_t *since_out)
 {
-    struct sched_task *task = moves_find(s, node, fence, job, allocation);
-    if (!task)
+    struct sched_task *task = allocation_find(s, node, fence, job, allocation);
+    if (task && task->trace & TRACE_WATCHED) {
+        repeat_note(s, task, kinds);
+        *since_out = task->trace;
+        return E_OK;
+    }
+    if (!task || !task->move)
         return E_CONFLICT;
     struct sched_move *move = task->job->members ? &task->job->members->move : task->move;
     *since_out = 0;

@@ -84,6 +84,23 @@ static void stop_all(struct sched *s, struct sched_job *job)
             task_request_stop(s, task, TASK_STOP_GANG);
 }
 
+/* A rank that has succeeded would run again with those that wait. If it must not, the first of those fails. */
+static void refuse_unsafe_repetition(struct sched *s, struct sched_job *job)
+{
+    struct sched_task *waiting = NULL;
+    bool is_safe = true;
+    for (struct sched_task *task = job->tasks; task; task = task->next) {
+        if (task->row.state == TASK_ENDED)
+            is_safe &= repeat_is_safe(task);
+        else if (task->row.stop == TASK_STOP_REQUEUE)
+            return;
+        else if (!waiting || waiting->row.stop == TASK_STOP_GANG)
+            waiting = task;
+    }
+    if (!is_safe && waiting)
+        task_give_up(s, waiting, waiting->row.stop ? TASK_STOP_GANG : TASK_STOP_NONE);
+}
+
 void gang_review(struct sched *s, struct sched_job *job)
 {
     if (job->stopped || job_has_placement(job) || (!job->failed && !job->waiting))
@@ -92,6 +109,8 @@ void gang_review(struct sched *s, struct sched_job *job)
     if (!job->failed && g.waiting_attempt < g.attempt)
         return;
     stop_all(s, job);
+    if (!job->failed && !job->allocated && job->succeeded && !job->members)
+        refuse_unsafe_repetition(s, job);
     for (struct sched_task *task = job->tasks; task && !job->allocated; task = task->next) {
         if (job->failed && task->row.state == TASK_WAITING) {
             task_give_up(s, task, task->row.stop ? TASK_STOP_GANG : TASK_STOP_NONE);

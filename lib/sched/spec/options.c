@@ -582,7 +582,11 @@ static bool set_exclusive(struct sched_draft *d, const char *value)
 
 static bool set_rerun_lost(struct sched_draft *d, const char *value)
 {
-    return read_switch(value, &d->spec.rerun_lost);
+    uint32_t is_asked;
+    if (!read_switch(value, &is_asked))
+        return false;
+    d->spec.rerun_lost = is_asked ? SCHED_RERUN_ASKED : SCHED_RERUN_NO;
+    return true;
 }
 
 static bool set_mail_type(struct sched_draft *d, const char *value)

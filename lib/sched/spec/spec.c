@@ -362,3 +362,8 @@ uint32_t sched_name_span(const char *text)
 {
     return span(text, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-", true);
 }
+
+bool sched_spec_forbids_requeue(const struct sched_spec *spec)
+{
+    return !spec->rerun_lost && sched_spec_note(spec, SCHED_NOTE_SLURM) && !sched_spec_note(spec, SCHED_NOTE_PROTECTED);
+}

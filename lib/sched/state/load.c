@@ -144,6 +144,7 @@ static bool load_task(struct sched *s, struct sched_job *job, char kind, uint32_
     task->row.state = TASK_WAITING;
     task->failures = read.failures;
     task->evictions = read.evictions;
+    task->trace = read.trace;
     task->stores_start = read.stores_start;
     if (task_is_allocated(&read)) /* an ended attempt has its start in the history, together with its end */
         task->usage.started_ms = read.usage.started_ms;

@@ -74,6 +74,8 @@ static uint8_t row_version(const struct sched *s, const struct sched_job *job)
 
 static uint8_t task_record_version(const struct sched *s, const struct sched_task *task)
 {
+    if (task->trace)
+        return task->stores_start ? TRACE_START_VERSION : TRACE_VERSION;
     if (task->move && task->move->target > UINT8_MAX)
         return TARGET_VERSION;
     if (task->stores_start)
@@ -150,11 +152,14 @@ static void put_task(struct sched *s, const struct sched_task *task)
     if (version >= REACH_VERSION && task->move) {
         TASK_FIELDS_4(PUT)
     }
-    if (version >= START_VERSION) {
+    if (version >= START_VERSION && version != TRACE_VERSION) {
         TASK_FIELDS_5(PUT)
     }
-    if (version >= TARGET_VERSION) {
+    if (version == TARGET_VERSION) {
         TASK_FIELDS_6(PUT)
+    }
+    if (version >= TRACE_VERSION) {
+        TASK_FIELDS_7(PUT)
     }
     end_value(s, task_key(task), &w);
     if (task_is_allocated(task))

@@ -88,17 +88,23 @@ bool record_task_read(const void *value, uint32_t bytes, struct sched_task *task
     if (version >= REACH_VERSION && task->move) {
         TASK_FIELDS_4(GET)
     }
-    task->stores_start = version >= START_VERSION;
+    task->stores_start = version >= START_VERSION && version != TRACE_VERSION;
     if (task->stores_start) {
         TASK_FIELDS_5(GET)
     }
     if (version >= TARGET_VERSION && task->move) {
         TASK_FIELDS_6(GET)
     }
+    task->trace = 0;
+    if (version >= TRACE_VERSION) {
+        TASK_FIELDS_7(GET)
+    }
+    const bool is_known =
+        task->move ? version <= TARGET_VERSION : version <= TRACE_START_VERSION && version != TARGET_VERSION;
     const uint32_t target = target_high << 8 | target_low;
     if (task->move)
         task->move->target = target;
-    return version >= RECORD_VERSION && version <= (task->move ? TARGET_VERSION : START_VERSION) &&
-           target <= CLUSTER_NODES_MAX && wire_done(&r) && task->row.state <= TASK_ENDED &&
-           (task->row.node || !task_is_allocated(task)) && task->row.node <= CLUSTER_NODES_MAX;
+    return version >= RECORD_VERSION && is_known && target <= CLUSTER_NODES_MAX && wire_done(&r) &&
+           task->row.state <= TASK_ENDED && (task->row.node || !task_is_allocated(task)) &&
+           task->row.node <= CLUSTER_NODES_MAX;
 }

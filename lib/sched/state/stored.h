@@ -31,6 +31,9 @@
  * Version 6 appends the high byte of a move's target to version 5. Only a task whose target needs it has it, so no
  * cluster below LEVEL_MANY_NODES does.
  *
+ * From LEVEL_FRESH_STARTS on, a watched task has version 7, which appends its trace to version 2, or version 8, which
+ * appends it to version 5.
+ *
  * Version 4 of `s` appends the tally to version 3. Only a job that asks for mail has it, so none below LEVEL_MAIL. */
 #pragma once
 
@@ -40,20 +43,22 @@
 
 #define AGES_KEY SCHED_KEY_PREFIX "ages"
 
-#define RECORD_VERSION 1u
-#define ROW_VERSION    2u
-#define MOVE_VERSION   3u
-#define REACH_VERSION  4u
-#define START_VERSION  5u
-#define TARGET_VERSION 6u
-#define TALLY_VERSION  4u /* of counters */
-#define HEAD_BYTES     17u
-#define ROW_BYTES      114u /* a job's counters */
-#define TASK_BYTES     58u
-#define MOVE_BYTES     74u /* that versions 3, 4 and 6 add to a task */
-#define MEMBERS_BYTES  95u
-#define RETRY_BYTES    (1u + JOB_RETRY_RANKS / 8)
-#define NODE_BYTES     (17u + JOB_LABELS_MAX)
+#define RECORD_VERSION      1u
+#define ROW_VERSION         2u
+#define MOVE_VERSION        3u
+#define REACH_VERSION       4u
+#define START_VERSION       5u
+#define TARGET_VERSION      6u
+#define TRACE_VERSION       7u
+#define TRACE_START_VERSION 8u
+#define TALLY_VERSION       4u /* of counters */
+#define HEAD_BYTES          17u
+#define ROW_BYTES           114u /* a job's counters */
+#define TASK_BYTES          59u
+#define MOVE_BYTES          74u /* that versions 3, 4 and 6 add to a task */
+#define MEMBERS_BYTES       95u
+#define RETRY_BYTES         (1u + JOB_RETRY_RANKS / 8)
+#define NODE_BYTES          (17u + JOB_LABELS_MAX)
 
 static_assert(JOB_SPEC_MAX + ROW_BYTES + HEAD_BYTES + 3 * SCHED_RECORD_BYTES <= SCHED_BATCH_BYTES, "a submission fits");
 
@@ -125,6 +130,7 @@ static_assert(JOB_SPEC_MAX + ROW_BYTES + HEAD_BYTES + 3 * SCHED_RECORD_BYTES <= 
     FIELD(8, m->phase) FIELD(8, m->fate) FIELD(8, m->cause) FIELD(8, m->keeps_attempt) FIELD(8, m->goes_back)
 #define TASK_FIELDS_5(FIELD) FIELD(64, task->usage.started_ms)
 #define TASK_FIELDS_6(FIELD) FIELD(8, target_high)
+#define TASK_FIELDS_7(FIELD) FIELD(8, task->trace)
 #define NODE_FIELDS(FIELD)   FIELD(64, row->memory_bytes) FIELD(32, row->millicores) FIELD(32, row->slots)
 #define PUT(bits, member)    wire_put_u##bits(&w, member);
 #define GET(bits, member)    (member) = wire_get_u##bits(&r);

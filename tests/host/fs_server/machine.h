@@ -70,6 +70,7 @@ extern void (*after_check)(void); /* may be NULL */
 /* What a mover can do for TASK and `user`, on the server's node. An attempt has the number of its allocation. */
 void mover_creates(void);
 void mover_undoes(void);
+void mover_undoes_attempt(void); /* of a watched task */
 void mover_begins(void);
 void mover_start(void (*what)(void), struct undo_options options);
 void mover_kill(void);         /* after its present call. Its files stay open */

@@ -73,6 +73,11 @@ void mover_undoes(void)
     undo_finish(mover.base);
 }
 
+void mover_undoes_attempt(void)
+{
+    undo_watched_attempt(mover.base);
+}
+
 void mover_begins(void)
 {
     mover.number = mover.base;

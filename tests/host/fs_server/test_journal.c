@@ -8,8 +8,10 @@
 
 #include <abi/changes.h>
 #include <abi/journal.h>
+#include <abi/net_mounts.h>
 #include <base/crc32c.h>
 #include <idl/directory.h>
+#include <idl/recovery.h>
 #include <os/syscall.h>
 
 #define JOURNALS CHECKPOINTS_DIRECTORY "/100000"
@@ -90,6 +92,28 @@ static void test_unnamed_files_lose_their_new_names(void)
     check_text(KEPT "/newer", "result");
     OK(file_read(older, NEVER, 0, sizeof text - 1, text, sizeof text - 1, NULL));
     CHECK_STRING(text, "saved");
+}
+
+static void test_a_watched_task_loses_files_without_records_but_not_its_output(void)
+{
+    const uint64_t journal = 1ull << 32 | JOURNAL_OF_WATCHED;
+    caller_mark = (struct task_mark){.task = TASK, .journal = journal};
+    OK(put("/data/output", OPEN_CREATE | OPEN_TASK_OUTPUT, "printed")); /* before it has a journal */
+    OK(recovery_begin(data, NEVER, TASK, journal, 1, system_handle()));
+    OK(put("/data/first", OPEN_CREATE, "1"));
+    const uint64_t recorded = attributes_of("/data" JOURNALS "/1ffffffff" CHANGES_SUFFIX).bytes;
+    OK(put("/data/second", OPEN_CREATE, "2"));
+    server_restart();
+    act_as(OWNER_ADMIN);
+    CHECK_EQUAL(attributes_of("/data" JOURNALS "/1ffffffff" CHANGES_SUFFIX).bytes, recorded);
+    OK(write_file(on(3), "/theirs", OPEN_CREATE, TEXT("3")));
+    mover_start(mover_undoes_attempt, options);
+    CHECK_STRING(mover_await(), "");
+    check_text("/data/second", NULL);
+    check_text(KEPT "/first", "1");
+    check_text(KEPT "/second", "2");
+    check_text("/data/output", "printed");
+    check_text("/data/theirs", "3");
 }
 
 static void test_what_is_taken_back_is_kept(void)
@@ -838,6 +862,7 @@ static void test_a_copy_of_0_3_that_does_not_fit_is_not_begun(void)
 
 int main(void)
 {
+    TEST(test_a_watched_task_loses_files_without_records_but_not_its_output);
     TEST(test_what_is_taken_back_is_kept);
     TEST(test_a_new_unnamed_file_is_not_copied);
     TEST(test_unnamed_files_lose_their_new_names);

@@ -2,7 +2,7 @@
  *
  *     test_undo_model [--seed FIRST] [--seeds COUNT] [--task | --job] [--stop] [--trace]
  *
- * Each seed runs this model of a task, and that of a job (job_model.c).
+ * Each seed runs this model of a task, and that of a job (job_model.c). A watched task has its start as its checkpoint.
  *
  * Each byte tells who wrote it, and after which checkpoint. The file system is compared with what it was at the
  * checkpoint and at the loss:
@@ -18,6 +18,7 @@
 
 #include <abi/xattr.h>
 #include <idl/directory.h>
+#include <idl/recovery.h>
 #include <os/syscall.h>
 
 #define OPEN_FILES 3u
@@ -28,7 +29,7 @@ static uint32_t allocation = 1;
 static handle_t open_files[OPEN_FILES];
 static char last_path[PATH_BYTES] = "/data" WORK "/a"; /* that the task has used */
 static bool has_linked;                                /* the task, since its checkpoint */
-static bool is_running, others_run, has_others_stopped;
+static bool is_watched, is_running, others_run, has_others_stopped;
 
 static bool has_taken_written_file;
 
@@ -262,8 +263,13 @@ static void neighbour(struct fs *unused)
 
 static void begin_journal(void)
 {
-    mover_start(mover_creates, (struct undo_options){.next = ++journal});
-    CHECK_STRING(mover_await(), "");
+    if (is_watched) {
+        journal = (uint64_t)allocation << 32 | JOURNAL_OF_WATCHED;
+        OK(recovery_begin(data, NEVER, TASK, journal, 1, system_handle()));
+    } else {
+        mover_start(mover_creates, (struct undo_options){.next = ++journal});
+        CHECK_STRING(mover_await(), "");
+    }
     caller_mark = (struct task_mark){TASK, journal, 0};
 }
 
@@ -284,7 +290,7 @@ static void task(struct fs *unused)
         task_step();
         if (company == SHARING && below(5) == 0)
             other_step();
-        if (below(30) == 0) { /* a checkpoint that is never completed, or is damaged */
+        if (!is_watched && below(30) == 0) { /* a checkpoint that is never completed, or is damaged */
             OK(files_commit_all(on(home), TASK));
             begin_journal();
         }
@@ -368,13 +374,13 @@ static bool recover(void)
     struct opener holder;
     read_tree(&lost);
     const struct item *held = hold_a_file(&holder);
-    mover_start(mover_undoes, options);
+    mover_start(is_watched ? mover_undoes_attempt : mover_undoes, options);
     while (!held && below(3) == 0) {
         pause_for(below(below(2) ? NS_PER_S : 4 * NS_PER_S));
         was_interrupted = true;
         lose_node();
         options.next = journal;
-        mover_start(mover_undoes, options);
+        mover_start(is_watched ? mover_undoes_attempt : mover_undoes, options);
     }
     const char *reason = mover_await();
     trace("undo", "ended:", reason, undo.log, 0);
@@ -405,11 +411,12 @@ static bool recover(void)
 static void run_model(void)
 {
     company = below(2) ? SHARING : below(2);
+    is_watched = below(3) == 0;
     create_files();
     take_checkpoint();
     for (uint32_t losses = 0; losses < 3; losses++) {
         run_until_loss();
-        if (!recover())
+        if (!recover() || is_watched)
             return;
         if (company != ALONE || below(2))
             take_checkpoint();

@@ -125,10 +125,11 @@ extern struct processes {
     uint32_t memory_kills; /* among the descendants of each */
     uint32_t other_status; /* of other programs */
     bool ignore_sigterm;
-    bool repeat_silently;  /* a task's later attempts print nothing, and succeed */
-    bool stay;             /* each task behaves as with the status `never` */
-    bool leave_files;      /* each task writes result.RANK in its directory */
-    bool have_disk_errors; /* in their scratch files */
+    bool repeat_silently;                   /* a task's later attempts print nothing, and succeed */
+    bool stay;                              /* each task behaves as with the status `never` */
+    bool leave_files;                       /* each task writes result.RANK in its directory */
+    bool have_disk_errors;                  /* in their scratch files */
+    uint32_t undos, undo_status, abandoned; /* of watched tasks; the last counts journals */
     uint32_t failing_saves, failing_begins;
     enum barrier fatal_barrier; /* the next mover of a member that arrives there fails, whatever the answer */
     bool has_changes;           /* to /data, so that no undo works after the task has reached outside */

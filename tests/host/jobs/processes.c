@@ -158,6 +158,10 @@ static uint32_t run_mover(struct process *p)
     }
     if (strcmp(p->words[1], "begin") == 0)
         return 0;
+    if (strcmp(p->words[1], "undo") == 0) {
+        processes.undos++;
+        return processes.undo_status;
+    }
     if (strcmp(p->words[1], "restore") == 0)
         return restore(p, &h);
     if (!pass(p, BARRIER_COPIED, 0))
@@ -398,6 +402,13 @@ err_t scratch_end(handle_t service, uint64_t deadline, const char *view, const c
     return rmdir(path) ? E_NOT_EMPTY : E_OK;
 }
 
+err_t recovery_begin(handle_t service, uint64_t deadline, uint64_t task, uint64_t journal, uint32_t attempt,
+                     handle_t authority)
+{
+    const struct checkpoint_header h = {.task = task, .number = journal};
+    return write_checkpoint_file(&h, CHANGES_SUFFIX, "", 0) ? E_OK : E_IO;
+}
+
 // clang-format off
 #define CALL handle_t service, uint64_t deadline
 err_t control_kill(CALL, uint32_t code) { return send_signal(handle_data(service), SIGKILL); }
@@ -413,6 +424,8 @@ err_t cluster_permissions(CALL, uint32_t *classes_out, char *prefix_out) { retur
 err_t names_rename(CALL, const char *from, const char *to) { return rename(from, to) ? E_IO : E_OK; }
 err_t names_reserve(CALL, uint64_t bytes, uint64_t node_bytes, const char *path) { return E_OK; }
 err_t control_memory_kills(CALL, uint32_t *count_out) { return *count_out = processes.memory_kills, E_OK; }
+err_t recovery_commit(CALL, uint64_t task, handle_t authority) { return E_OK; }
+err_t recovery_abandon(CALL, uint64_t task, uint64_t journal, handle_t authority) { return processes.abandoned++, E_OK; }
 err_t recovery_settle(CALL, handle_t authority) { return E_OK; }
 err_t quotas_enforce(CALL) { return E_OK; }
 err_t scratch_capacity(handle_t service, uint64_t deadline, uint64_t *bytes_out, bool *in_memory_out)

@@ -92,6 +92,7 @@ static void test_node_loss_and_drain(void)
 static void test_preemption_stops_only_what_is_needed(void)
 {
     world_reset();
+    s->level = LEVEL_FRESH_STARTS;
     uint64_t small = submit("count=3;priority=-5"), low = submit("count=12;cpu=0.5"), high = submit("cpu=1;priority=1");
     failover();
     CHECK_EQUAL(obey_stops(), 2);

@@ -137,6 +137,7 @@ static void run_out_of_memory(uint64_t id, uint32_t code, uint64_t peak_bytes)
 static void test_only_overcommit_queues_a_task_again(void)
 {
     world_with_history();
+    s->level = LEVEL_FRESH_STARTS;
     uint64_t crowded = submit(""), over_its_limit = submit("mem=8M"), too_large = submit("");
     run_out_of_memory(too_large, EXIT_MEMORY_NODE, 90 * MIB);
     run_out_of_memory(crowded, EXIT_MEMORY_NODE, 10 * MIB);

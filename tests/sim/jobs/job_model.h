@@ -22,6 +22,9 @@ struct model_rank {
     uint32_t allocation; /* in which it last ran; 0: it never has */
     uint32_t forfeited;  /* its policy or a command has given up the work of all allocations up to this one */
     uint64_t checkpoint; /* from which it can continue; 0: none */
+    uint32_t changed;    /* the last allocation whose changes to files have not been taken back; 0: none */
+    uint32_t permitted;  /* its policy or a command lets it find the changes of all allocations up to this one */
+    bool lacks_journal;  /* for some changes of its last attempt */
     bool has_succeeded;
     bool was_successful, was_failed; /* at any time so far */
     uint64_t started_s;              /* or failed without a start; 0: not yet */

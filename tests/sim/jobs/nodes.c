@@ -202,11 +202,46 @@ static bool commit_direct(const struct task_row *row, enum direct_event event, s
     return !err;
 }
 
+/* As the witness does. False: the allocation has ended. */
+static bool commit_deeds(const struct task_row *row, uint32_t deeds)
+{
+    err_t err;
+    do
+        err = sched_reach(s, row->node, row->fence, row->job, row->allocation, 0, deeds, &(uint32_t){0});
+    while (!settle());
+    return !err;
+}
+
+static void change_files(struct task *task)
+{
+    const bool is_journaled = task->row.flags & TASK_WATCHED && draw(3);
+    if (task->row.flags & TASK_WATCHED)
+        CHECK(commit_deeds(&task->row, 1u << REACH_DATA | (is_journaled ? 0 : 1u << REACH_UNJOURNALED)));
+    say(task, "changes files");
+    rank_of(&task->row)->changed = task->row.allocation;
+    rank_of(&task->row)->lacks_journal |= !is_journaled;
+}
+
+static void undo(struct task *task)
+{
+    struct model_rank *rank = rank_of(&task->row);
+    if (rank->lacks_journal)
+        violated("job %" PRIu64 " rank %u is to be undone without a journal", task->row.job, task->row.rank);
+    if (has_faults && draw(4) == 0) {
+        end(task, draw(2) ? TASK_NOT_RESTORED : TASK_UNRESTORABLE, LOSS_INEXACT);
+        return;
+    }
+    rank->changed = 0;
+    CHECK(commit_deeds(&task->row, 0));
+}
+
 static void start(struct task *task)
 {
     struct move_row move = {0};
     if (task->row.stop) {
         end(task, task->is_movable && task->row.stop == TASK_STOP_PREEMPT ? TASK_MOVED : EXIT_KILLED, 0);
+    } else if (!task->is_movable && task->row.flags & TASK_OWES_UNDO) {
+        undo(task);
     } else if (task->row.flags & TASK_RESUMING) {
         if (has_faults && draw(10) == 0)
             end(task, TASK_NOT_RESTORED, 0);
@@ -276,6 +311,9 @@ static void run(struct task *task)
         end(task, EXIT_KILLED, 0);
     } else if (!has_faults || draw(is_short ? 2 : 12) == 0) {
         end(task, EXIT_EXITED, has_faults && draw(3) == 0);
+    } else if (!task->is_movable) {
+        if (draw(4) == 0)
+            change_files(task);
     } else if (row->stop || row->flags & TASK_LEAVING) {
         leave(task);
     } else if (task->has_journal && draw(3) == 0) {

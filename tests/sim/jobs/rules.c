@@ -5,6 +5,7 @@
  *   3. Nothing starts before its dependency.
  *   4. A job succeeds only if all its tasks have, and the history gets every attempt of a small job.
  *   5. No node has two tasks with the same port.
+ *   6. A task finds the changes of its earlier attempt only if its policy or a command says so.
  *
  * main.c checks that saved tasks continue and that every job ends. nodes.c checks reservations and time limits.
  * queueing.c has the rules for the settings of single ranks, deadlines and partitions, and plans.c those for
@@ -42,12 +43,26 @@ static bool is_allocated(const struct task_row *row)
 
 /* ---- 1. beginnings ---- */
 
-void forfeit(const struct sched_job *job, uint32_t rank)
+static void forfeit_work(const struct sched_job *job, uint32_t rank)
 {
     struct model_job *model = model_of(job->id);
     for (uint32_t each = 0; each < RANKS_MAX; each++)
         if (each == rank || rank == ALL_RANKS || job->spec.mpi)
             model->ranks[each].forfeited = job->allocations;
+}
+
+static void permit(const struct sched_job *job, uint32_t rank)
+{
+    struct model_job *model = model_of(job->id);
+    for (uint32_t each = 0; each < RANKS_MAX; each++)
+        if (each == rank || rank == ALL_RANKS || job->spec.mpi)
+            model->ranks[each].permitted = job->allocations;
+}
+
+void forfeit(const struct sched_job *job, uint32_t rank)
+{
+    forfeit_work(job, rank);
+    permit(job, rank);
 }
 
 void note_end(const struct task_row *row, uint32_t cause, uint32_t code)
@@ -81,7 +96,7 @@ static void note_policy(const struct sched_job *job, const struct sched_task *ta
                             job->spec.restart == JOB_RESTART_ALWAYS;
     if (job->previous || (task->row.stop == TASK_STOP_PREEMPT && !task->move) ||
         (is_drained && (!task->move || task->move->row.refused)))
-        forfeit(job, task->row.rank);
+        forfeit_work(job, task->row.rank);
 }
 
 void check_beginning(const struct task_row *row, const struct program *program)
@@ -89,6 +104,10 @@ void check_beginning(const struct task_row *row, const struct program *program)
     struct model_rank *rank = rank_of(row);
     if (rank->allocation > rank->forfeited && rank->allocation < row->allocation)
         violated(RANK_FORMAT " starts again, which neither its policy nor a command says", row->job, row->rank);
+    if (rank->changed > rank->permitted && rank->changed < row->allocation)
+        violated(RANK_FORMAT " starts again on changed files", row->job, row->rank);
+    rank->changed = 0;
+    rank->lacks_journal = false;
     rank->allocation = row->allocation;
     rank->checkpoint = rank->has_succeeded = false;
     rank->program = *program;
@@ -287,6 +306,9 @@ void check_state(void)
         for (const struct sched_task *task = job->tasks; task; task = task->next)
             if (is_allocated(&task->row))
                 note_policy(job, task);
+        if (job->spec.restart != JOB_RESTART_NEVER || job->spec.rerun_lost ||
+            sched_item_next(&job->spec, SCHED_CALLER, NULL))
+            permit(job, ALL_RANKS);
         if (job->members)
             check_members(job);
         if (job->spec.movable)

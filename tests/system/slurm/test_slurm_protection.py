@@ -1,4 +1,4 @@
-"""`job protect`: a batch job does not start again on the partial files of a lost attempt."""
+"""A batch job does not start again on the partial files of an earlier attempt. `job protect` gives it checkpoints."""
 import shlex
 
 import pytest
@@ -36,8 +36,8 @@ def test_only_an_admin_sets_a_valid_interval(sh, tmp_path):
 
 def test_a_jobs_own_options_win(sh):
     for options, text, interval_ms, requeues in (
-            ("", "", 600000, 0), ("-a 1-2", "", 600000, 0), ("-N 2", "", 0, 0), ("--requeue", "", 0, 1),
-            ("-N 1-4", "", 600000, 0), ("-N 1-4 --requeue", "", 0, 1),
+            ("", "", 600000, 1), ("-a 1-2", "", 600000, 1), ("-N 2", "", 0, 1), ("--requeue", "", 0, 1),
+            ("-N 1-4", "", 600000, 1), ("-N 1-4 --requeue", "", 0, 1),
             ("--no-requeue", "", 0, 0), ("", "#SHOAL --checkpoint 5s", 5000, 1), ("", "#SHOAL --movable", 0, 1)):
         job = submit(sh, f"-H {options}", text)
         assert f'"checkpoint_ms":{interval_ms},' in sh(f"job show --json {job}"), (options, text)
@@ -90,23 +90,43 @@ def test_a_lost_job_goes_back_or_fails(sh):
         "begin\nend\n", "begin\nother\n", "begin\n"]
 
 
-def test_a_job_of_snakemake_is_not_requeued_by_default(shared):
-    job_of_snakemake = "python3 -m snakemake --target-jobs part:n=1 --nolock --ignore-incomplete --mode 2"
-    for options, text, requeues in ("", job_of_snakemake, 0), ("--requeue", job_of_snakemake, 1), ("", "snakemake all", 1):
-        wrapped = int(shared(f"cd /data; sbatch --parsable -H {options} --wrap '{text}'"))
-        for job in wrapped, submit(shared, f"-H {options}", text):
-            assert f"Requeue={requeues}" in shared(f"scontrol show job {job}; scancel {job}"), (options, text)
+def steps_in(sh, name, first_half, options=""):
+    """Submits a script that skips its step if the step's file exists. Without a fault, that file gets the lines 1 to 4."""
+    sh(f"mkdir /data/{name}; echo 0 >/data/{name}/older")
+    script = f"[ -e part ] || {{ {first_half}; echo ready; {waiting('plain')}; seq 3 4 >>part; }}"
+    return int(sh(f"sbatch --parsable -D /data/{name} -o out -w node3 {options} --wrap {shlex.quote(script)}"))
 
 
-def test_a_snakemake_that_waits_for_a_marker_learns_of_a_loss(shared):
-    def make(name, work):
-        shared.write(f"/data/{name}.sh", f"#!/bin/sh\n#SHOAL --cpu 0.2\n\n: snakemake --ignore-incomplete && {work} && "
-                                         f"touch '{name}.jobfinished' || (touch '{name}.jobfailed'; exit 1)\n")
-        return int(shared(f"cd /data; sbatch --parsable -w node2 {name}.sh"))
+def outcome(sh, job):
+    return sh(f"job wait {job} >/dev/null 2>&1; sacct -nXP -j {job} -o State").strip()
 
-    shared(f"job wait {make('whole', 'true')}")
-    lost = make("lost", "{ [ -e half ] || { touch half; sleep 999; }; }")
-    shared("until [ -e /data/half ]; do sleep 0.2; done; service stop jobs", 2)
-    shared(f"job wait {lost}", status=1)
-    assert shared("cd /data; echo *.jobf*") == "lost.jobfailed whole.jobfinished\n"
-    assert "output is incomplete" in shared(f"cat /data/slurm-{lost}.out")
+
+@pytest.mark.gate
+def test_a_plain_script_is_repeated_only_on_the_files_that_it_first_found(shared):
+    halves = {"printer": "true", "writer": "seq 2 >part; echo 1 >>older; touch a b c", "sharer": "seq 2 >part",
+              "stepper": "srun -n 2 -O sh -c 'echo $SLURM_PROCID >>older'; seq 2 >part", "keyer": "seq 2 >part; put key 1",
+              "asker": "seq 2 >part"}
+    jobs = {name: steps_in(shared, name, half, "--requeue" * (name == "asker")) for name, half in halves.items()}
+    shared.until(lambda: shared("cat /data/*/out 2>/dev/null | grep -c ready; true") == f"{len(jobs)}\n", "all have begun")
+    shared("echo other >>/data/sharer/part")
+    with without(shared, 3):
+        shared.until(lambda: shared("squeue -h -t R") == "", "the node is lost")
+    shared("touch /data/plain.stop")
+    assert {name: (outcome(shared, job), shared(f"cd /data/{name}; sort older; cat part").split()) for name, job in jobs.items()} == {
+        "printer": ("COMPLETED", list("034")), "writer": ("COMPLETED", list("011234")),
+        "sharer": ("NODE_FAIL", [*"012", "other"]), "stepper": ("COMPLETED", list("0011234")),
+        "keyer": ("NODE_FAIL", list("012")), "asker": ("COMPLETED", list("012"))}
+    assert shared(f"cat /data/.jobs/undone/{jobs['writer']}/*/writer/part") == "1\n2\n"
+    assert f"is in /data/.jobs/undone/{jobs['writer']}" in shared("cat /data/writer/out")
+    assert all("`job retry` continues" in shared(f"job why {jobs[name]}") for name in ("sharer", "keyer"))
+    assert "`job retry` continues" in shared("cat /data/sharer/out")
+
+
+@pytest.mark.parametrize(("name", "file", "state", "lines"), [("scratcher", "$SHOAL_SCRATCH/rows", "COMPLETED", "1234"),
+                                                              ("leaver", "/tmp/rows", "PREEMPTED", "12")])
+def test_a_preempted_script_follows_the_same_rule(shared, name, file, state, lines):
+    shared("rm -f /data/plain.stop")
+    job = steps_in(shared, name, f"seq 2 >part; echo row >>{file}")
+    shared(f"until grep -qs ready /data/{name}/out; do sleep 0.2; done")
+    shared("run --job --wait --node 3 --exclusive --priority 5 touch /data/plain.stop")
+    assert (outcome(shared, job), shared(f"cat /data/{name}/part").split()) == (state, list(lines))

@@ -60,7 +60,6 @@ def ann(sh, tmp_path_factory):
 def without_jobs(sh):
     yield
     stop_all(sh)
-    sh("job protect no")
 
 
 def at_home(sh, command):
@@ -158,7 +157,6 @@ def test_an_array(sh, ann):
 
 
 def test_a_workflow_survives_a_power_cut(sh, ann):
-    sh("job protect 10m")
     with snakemake(sh, ann, "") as (ssh, until):
         until("[ $(cat started.? | wc -l) = 3 ]")
         assert at_home(sh, "sort started.?") == "node1\nnode2\nnode3\n"

@@ -30,6 +30,8 @@ void make_task_directory(void);
 void journal_create(uint64_t number, uint32_t attempt);
 /* For a task that starts from the beginning. `undoes`: first take back the previous attempt. */
 void journal_begin(uint32_t attempt, bool undoes);
+/* Takes back the attempt of a watched task, or gives up. Its journals stay. */
+void undo_watched_attempt(uint64_t next);
 /* Finds out how to take back what the task has done since its checkpoint, or gives up. It changes no file. */
 void undo_prepare(uint64_t next);
 /* Creates that journal, and takes back whatever was prepared. */

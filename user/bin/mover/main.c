@@ -103,9 +103,9 @@ int file_read_at(int fd, void *to, size_t bytes, uint64_t offset)
     return 0;
 }
 
-/* mover save|restore|begin TASK NUMBER BASE OWNER RAN_MS OPTIONS SCRATCH MEMBERS ALLOCATION. A restore's BASE is the
- * number of its journal. For `begin`, NUMBER is that, and BASE is the attempt. OPTIONS is a word of letters, followed
- * by the cluster's format level. */
+/* mover save|restore|begin|undo TASK NUMBER BASE OWNER RAN_MS OPTIONS SCRATCH MEMBERS ALLOCATION. A restore's BASE is
+ * the number of its journal. For `begin` and `undo`, NUMBER is that, and BASE is the attempt. OPTIONS is a word of
+ * letters, followed by the cluster's format level. */
 int main(int argc, char **argv)
 {
     mover.authority = os_startup_handle(STARTUP_SYSTEM);
@@ -137,6 +137,8 @@ int main(int argc, char **argv)
         task_save(strtoull(argv[6], NULL, 10));
     else if (strcmp(argv[1], "begin") == 0)
         journal_begin((uint32_t)mover.base, strchr(argv[7], 'u'));
+    else if (strcmp(argv[1], "undo") == 0)
+        undo_watched_attempt(mover.number);
     else
         task_restore();
     return 0;

@@ -106,6 +106,21 @@ static bool is_later(const char *path, void *allocation)
     return checkpoint_allocation(number_of(path, NULL)) > *(uint32_t *)allocation;
 }
 
+static int remove_up_to(const char *directory, uint32_t allocation)
+{
+    const int error = store_sweep(directory, is_later, &allocation);
+    if (!error)
+        (void)rmdir(directory); /* it stays if the task has run again */
+    return error;
+}
+
+int checkpoint_remove(uint64_t task, uint32_t allocation)
+{
+    char directory[STORE_PATH_MAX];
+    checkpoint_path(task, 0, NULL, directory);
+    return remove_up_to(directory, allocation);
+}
+
 struct sweep {
     uint32_t (*unused_up_to)(uint64_t task);
 };
@@ -113,12 +128,7 @@ struct sweep {
 static int sweep_task(const char *directory, void *context)
 {
     uint32_t allocation = ((const struct sweep *)context)->unused_up_to(number_of(directory, NULL));
-    int error = 0;
-    if (allocation)
-        error = store_sweep(directory, is_later, &allocation);
-    if (allocation && !error)
-        (void)rmdir(directory); /* it stays if the task has run again */
-    return error;
+    return allocation ? remove_up_to(directory, allocation) : 0;
 }
 
 int checkpoint_sweep(uint32_t (*unused_up_to)(uint64_t task))

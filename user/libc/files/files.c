@@ -2,6 +2,7 @@
 #define _GNU_SOURCE
 #include <abi/directory.h>
 #include <abi/mounts.h>
+#include <abi/net_mounts.h>
 #include <fcntl.h>
 #include <idl/directory.h>
 #include <idl/directory_codec.h>
@@ -15,6 +16,7 @@
 #include <shoal/files.h>
 #include <shoal/mounts.h>
 #include <shoal/runtime.h>
+#include <shoal/task_output.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -51,7 +53,7 @@ uint32_t file_maskable_mode(mode_t requested)
 struct file_opening {
     struct opening file;
     uint32_t device;
-    bool close_on_exec, may_be_known, is_program;
+    bool close_on_exec, may_be_known, is_program, is_task_output;
     struct known_file *known;
     int result;       /* if there is no handle: a descriptor, or -1 and errno */
     char special[32]; /* the path led to this descriptor or terminal */
@@ -121,7 +123,10 @@ err_t path_open_file(handle_t server, const struct start *s, void *context)
         return err;
     /* These servers hold a call while they work on it, and never wait for a named pipe: signals must not cancel it. */
     if (mount_is_shared(s->mount) || s->mount == ROOT || s->mount == OTHER_ROOT) {
+        if (o->is_task_output && mount_is_shared(s->mount))
+            o->file.flags |= OPEN_TASK_OUTPUT;
         err = send(server, s, &o->file);
+        o->file.flags &= ~OPEN_TASK_OUTPUT;
         return err == E_NODE_BOUND ? open_by_proxy(server, s, &o->file) : err;
     }
     do {
@@ -254,7 +259,8 @@ static int open_named(struct path_at path, int flags, mode_t mode)
     struct file_opening o = {.file = {.flags = open_flags(flags), .mode = file_maskable_mode(mode)},
                              .close_on_exec = flags & O_CLOEXEC,
                              .may_be_known = !(flags & ~KNOWN_FLAGS),
-                             .is_program = flags & O_EXEC};
+                             .is_program = flags & O_EXEC,
+                             .is_task_output = flags & O_TASK_OUTPUT};
     struct file_loan loan = {0};
     o.file.loan = o.may_be_known && !(flags & O_NONBLOCK) ? &loan : NULL;
     if (!fd_available()) /* before anything is created or truncated */

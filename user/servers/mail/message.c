@@ -85,8 +85,8 @@ static void append_time(char subject[SUBJECT_BYTES], const struct mail_notice *n
 
 static void append_outcome(char subject[SUBJECT_BYTES], const struct mail_notice *notice)
 {
-    static const char *const states[OUTCOME_STATES] = {"COMPLETED", "CANCELLED",     "FAILED",  "TIMEOUT",
-                                                       "NODE_FAIL", "OUT_OF_MEMORY", "DEADLINE"};
+    static const char *const states[OUTCOME_STATES] = {"COMPLETED", "CANCELLED",     "FAILED",   "TIMEOUT",
+                                                       "NODE_FAIL", "OUT_OF_MEMORY", "DEADLINE", "PREEMPTED"};
     const struct sched_outcome outcome = notice->outcome;
     const char *state = states[outcome.state];
     if (notice->scope != MAIL_OF_ARRAY) {

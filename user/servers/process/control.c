@@ -4,6 +4,7 @@
 #include <abi/confinement.h>
 #include <abi/launch.h>
 #include <idl/cluster.h>
+#include <os/capture.h>
 #include <os/service.h>
 #include <os/startup.h>
 #include <os/syscall.h>
@@ -74,6 +75,18 @@ bool child_is_barred(const struct child *c)
                              sizeof value, &bytes) == E_OK;
 }
 
+/* A step joins its task only after process.prepare, so a watched task is judged at the start. */
+static bool caller_may_start(const struct request *r, const struct child *c)
+{
+    struct task_mark home = {0};
+    if (!journal_is_of_watched(request_any_mark(r).journal))
+        return true;
+    if (c->tree)
+        (void)os_capture(os_startup_handle(STARTUP_SYSTEM), OP_CAPTURE_MARK, c->tree->budget, (uint64_t)&home, false,
+                         0);
+    return reply_may_reach(r->reply, REACH_WORK, home.task);
+}
+
 static err_t handle_start(struct request *r, const struct control_start_in *in, struct control_start_out *out)
 {
     struct child *c;
@@ -83,6 +96,8 @@ static err_t handle_start(struct request *r, const struct control_start_in *in, 
         return err;
     if (child_is_barred(c))
         return E_ACCESS;
+    if (!caller_may_start(r, c))
+        return E_INTERRUPTED;
     bool reports = !c->preparation->handles[STARTUP_CONTROL]; /* bin/loader needs this server's endpoint for that */
     if (bundle_program(c->preparation->path, &image))
         return child_start(c, &image);

@@ -175,12 +175,13 @@ static err_t serve_save(struct request *r, const struct capture_save_in *in, str
 
 /* ---- loading ---- */
 
-static err_t load_task(struct child *first, struct capture_load_out *out)
+static err_t load_task(struct child *first, bool is_movable, struct capture_load_out *out)
 {
     err_t err = E_BUSY;
     if (first->state == CHILD_PREPARING && !first->budget)
         err = child_make_budget(first);
-    first->home = first->serial;
+    if (is_movable)
+        first->home = first->serial;
     out->made = first->budget;
     return err;
 }
@@ -274,7 +275,7 @@ static err_t serve_load(struct request *r, const struct capture_load_in *in, str
     struct child *first;
     TRY(first_of(r, in->authority, &first));
     if (in->what == SAVED_TASK)
-        return load_task(first, out);
+        return load_task(first, in->subject == 0, out);
     if (in->what == SAVED_DEPARTURE) {
         first->departing = true;
         return E_OK;

@@ -25,7 +25,7 @@ static err_t handle_prepare(struct request *r, const struct process_prepare_in *
         return E_INVALID;
     if (strncmp(in->path, "/bin/", 5) == 0 && !bundle_image(in->path, &image))
         return E_NO_ENTRY;
-    if (!child_calling(r) && !reply_may_reach(r->reply, REACH_WORK, 0))
+    if (!child_calling(r) && request_mark(r).journal && !reply_may_reach(r->reply, REACH_WORK, 0))
         return E_INTERRUPTED;
     bool is_beyond_share;
     if (!caller_may_add_process(r, &is_beyond_share))

@@ -2,7 +2,8 @@
 #pragma once
 
 #include <abi/info.h>
-#include <abi/job.h>
+#include <abi/loss.h>
+#include <abi/move.h>
 
 /* Stored, and in the order of Slurm's states. Those from OUTCOME_FAILED on are failures. */
 enum sched_outcome_state {
@@ -13,6 +14,7 @@ enum sched_outcome_state {
     OUTCOME_NODE_FAIL,
     OUTCOME_OUT_OF_MEMORY,
     OUTCOME_DEADLINE,
+    OUTCOME_PREEMPTED, /* stored from LEVEL_FRESH_STARTS on */
     OUTCOME_STATES
 };
 
@@ -28,6 +30,8 @@ static inline struct sched_outcome sched_outcome_of(const struct task_row *task,
         return (struct sched_outcome){.state = OUTCOME_TIMEOUT};
     if (task->stop && task->stop != TASK_STOP_GANG && (task->cause != EXIT_NODE_LOST || is_job_stopped))
         return (struct sched_outcome){.state = OUTCOME_CANCELLED};
+    if (task->cause == TASK_NOT_SAVED || (task->cause == TASK_UNRESTORABLE && task->code == LOSS_PREEMPTED))
+        return (struct sched_outcome){.state = OUTCOME_PREEMPTED};
     if (status < 0)
         return (struct sched_outcome){.state = OUTCOME_NODE_FAIL};
     if (task->cause == EXIT_MEMORY)

@@ -149,6 +149,7 @@ struct sched_task {
     struct sched_task *next_on_node;  /* while allocated, by position */
     uint32_t failures;                /* consecutive */
     uint8_t evictions;                /* ends because its node ran out of memory */
+    uint8_t trace;                    /* see jobs/repeats.c; 0: its attempt is not watched */
     bool stores_start;                /* its record has usage.started_ms */
     struct sched_move *move;          /* NULL unless its job is movable */
     /* Not stored: */

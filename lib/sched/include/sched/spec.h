@@ -89,6 +89,9 @@ enum sched_hold { SCHED_HOLD_NONE, SCHED_HOLD_OWNER, SCHED_HOLD_ADMIN };
 /* With this note, `scratch_mib` is reserved but is no limit, as Slurm's --tmp. */
 #define SCHED_NOTE_TMP "slurm-tmp"
 
+/* With this note, a job of sbatch may be requeued although it has SCHED_RERUN_NO. */
+#define SCHED_NOTE_PROTECTED "protected"
+
 /* Optional numbers: NUMBER(key, member, format level). Each that is not 0 is stored ahead of the items,
  * as an item with the tag '#', the key and decimal digits. */
 #define SCHED_NUMBERS(NUMBER)                                                                                          \
@@ -134,6 +137,10 @@ enum sched_overlap { SCHED_OVERLAP_UNSET, SCHED_OVERLAP_YES, SCHED_OVERLAP_NO };
 /* Whether a lost task's changes to /data are taken back. AUTO: unless something outside the task can depend on them. */
 enum sched_undo { SCHED_UNDO_AUTO, SCHED_UNDO_ALWAYS, SCHED_UNDO_NEVER };
 
+/* Whether a lost attempt is repeated under the restart policy `never`. FRESH: only on the files that it first found.
+ * Release 0.8 has stored every yes as FRESH, which outside sbatch means ASKED. */
+enum sched_rerun { SCHED_RERUN_NO, SCHED_RERUN_FRESH, SCHED_RERUN_ASKED };
+
 /* Where the items with each tag are, so that a search skips the long lists of others. */
 struct sched_item_index {
     const char *items; /* it applies only to these */
@@ -177,7 +184,7 @@ struct sched_spec {
     uint32_t min_timeout_s;            /* down to which the time limit may be lowered; 0: it is fixed */
     uint32_t exclusive;                /* 1: a task has its node to itself */
     uint32_t append;                   /* 1: the files of SCHED_STDOUT and SCHED_STDERR are not emptied */
-    uint32_t rerun_lost;               /* 1: a lost attempt is repeated even under the restart policy `never` */
+    uint32_t rerun_lost;               /* enum sched_rerun */
     uint32_t scratch_mib;              /* the limit of a task's scratch directory and layer; 0: the node's default */
     uint32_t stop_signal;              /* 0: SIGTERM */
     uint32_t health_interval_ms;       /* this and the next two: 0 is the default */
@@ -228,6 +235,8 @@ bool sched_same_items(const struct sched_spec *a, const struct sched_spec *b, ch
 bool sched_spec_has_dependency(const struct sched_spec *spec);
 /* The command as a shell would need it, truncated to fit. */
 void sched_spec_command(const struct sched_spec *spec, char *to, uint32_t capacity);
+/* Whether it is a job of sbatch with --no-requeue, or another of Slurm's commands that cannot be requeued. */
+bool sched_spec_forbids_requeue(const struct sched_spec *spec);
 /* The value of a note. NULL: it has none with this key. */
 const char *sched_spec_note(const struct sched_spec *spec, const char *key);
 /* That of --directory, or else the submitter's in /data. NULL: it has neither. */

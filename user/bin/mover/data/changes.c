@@ -29,6 +29,8 @@ bool change_record_is_valid(const struct change_record *r)
     case CHANGE_BYTES:
     case CHANGE_CUT:
         return r->bytes >= sizeof(uint64_t);
+    case CHANGE_CREATING:
+        return r->bytes == sizeof(struct change_links);
     case CHANGE_XATTRS:
         return r->bytes <= XATTR_SET_MAX;
     default:

@@ -106,6 +106,12 @@ struct known_name {
     size_t claim;
 };
 
+/* A directory in which the task may have created entries without a record. */
+struct creating {
+    uint64_t directory;
+    struct change_links links;
+};
+
 struct plan {
     uint64_t first; /* the number of the earliest journal */
     struct name *names;
@@ -114,8 +120,10 @@ struct plan {
     struct piece *pieces;
     struct claimed *files;
     struct known_name *known_names;
+    struct creating *creating;
     uint64_t *locked; /* inodes that the task has locked exclusively */
-    size_t name_count, chain_count, claim_count, piece_count, file_count, known_name_count, locked_count;
+    size_t name_count, chain_count, claim_count, piece_count, file_count, known_name_count, locked_count,
+        creating_count;
     struct map links, tokens, inodes;     /* indexes of names, claims and files, plus 1 */
     uint64_t volume;                      /* of the earliest journal */
     bool is_restored;                     /* that volume is another one */
@@ -131,6 +139,8 @@ extern struct plan plan;
 #define EACH_FILE(f)  EACH_OF (f, plan.files, plan.file_count)
 
 void plan_read(const struct journal_file *journal);
+/* After the last journal: adds the creations whose records were lost. */
+void plan_find_creations(void);
 /* Whether there is anything to take back. It changes nothing. */
 bool plan_check(void);
 void plan_note_taken_files(void);

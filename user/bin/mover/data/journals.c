@@ -263,6 +263,18 @@ static bool undo_previous_attempt(uint32_t attempt)
     return is_continued;
 }
 
+void undo_watched_attempt(uint64_t next)
+{
+    list_journals(0);
+    if (!journal_count || !journal_is_of_watched(journals[0].number))
+        GIVE_UP("its journal is missing");
+    (void)read_journals(next);
+    plan_find_creations();
+    check();
+    reserve(next);
+    undo_finish(next);
+}
+
 void journal_begin(uint32_t attempt, bool undoes)
 {
     char directory[STORE_PATH_MAX];

@@ -76,7 +76,8 @@ const char *kept_begin(void)
 
 void kept_announce(const char *path)
 {
-    log_note("its changes to " STORE_MOUNT " since the checkpoint are taken back; what it had written is in %s", path);
+    log_note("its changes to " STORE_MOUNT " since %s are taken back; what it had written is in %s",
+             journal_is_of_watched(plan.first) ? "its start" : "the checkpoint", path);
 }
 
 /* Makes the directories of a path in the folder. Returns the last, or 0 if a file is in the way. */

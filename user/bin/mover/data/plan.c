@@ -1,6 +1,7 @@
 /* Reads the records of abi/changes.h into the plan. It keeps no file's bytes in memory, only where they are.
  *
  * Indexes are made here and never read from a journal. Each `earlier` is less than its own index, so all lists end. */
+#include <abi/roles.h>
 #include <base/assert.h>
 #include <stdlib.h>
 #include <string.h>
@@ -26,8 +27,32 @@ static size_t add_name(struct change_place place, const char *text, size_t bytes
     return plan.name_count;
 }
 
+static bool is_among(uint64_t link, struct change_links links)
+{
+    return link >= links.first && link < links.end;
+}
+
+/* Every other change that takes such a link id has a record. */
+static bool is_unrecorded_creation(uint64_t link)
+{
+    if (map_get(&plan.links, link, 0))
+        return false;
+    EACH_OF (creating, plan.creating, plan.creating_count)
+        if (is_among(link, creating->links))
+            return true;
+    return false;
+}
+
+static void add_creation(struct change_place place, const char *text, size_t bytes, uint32_t kind)
+{
+    *APPEND(plan.chains, plan.chain_count) = (struct chain){.first_token = place.link, .kind = kind, .steps = 1};
+    add_name(place, text, bytes, plan.chain_count - 1);
+}
+
 static size_t chain_of(const struct change_name *change)
 {
+    if (change->from.link && is_unrecorded_creation(change->from.link))
+        add_creation(change->from, (const char *)(change + 1), change->from_bytes, change->kind);
     const size_t known = change->from.link ? map_get(&plan.links, change->from.link, 0) : 0;
     if (known)
         return plan.names[known - 1].chain;
@@ -64,6 +89,36 @@ static void read_failure(uint64_t link)
     }
     if (claim && !plan.claims[claim - 1].is_settled)
         plan.claims[claim - 1].has_failed = true;
+}
+
+static bool add_if_created(const char *name, uint64_t inode, void *directory)
+{
+    struct change_place place = {.directory = *(const uint64_t *)directory};
+    struct data_inode file;
+    const err_t err = recovery_find(DATA_CALL, place.directory, name, mover.authority, &inode, &place.link);
+    must(err == E_NO_ENTRY ? E_OK : err, "look at a file in " STORE_MOUNT);
+    if (!err && is_unrecorded_creation(place.link) && data_describe(inode, false, &file))
+        add_creation(place, name, strlen(name), file.attributes.kind);
+    return true;
+}
+
+void plan_find_creations(void)
+{
+    struct map listed = {0};
+    EACH_OF (creating, plan.creating, plan.creating_count) {
+        struct data_inode now;
+        handle_t directory;
+        if (map_get(&listed, creating->directory, 0) || !data_describe(creating->directory, false, &now) ||
+            now.is_removed)
+            continue;
+        map_set(&listed, creating->directory, 0, true);
+        must(recovery_open(DATA_CALL, creating->directory, OWNER_ADMIN, OPEN_READ | OPEN_DIRECTORY, 0, data_task(), 0,
+                           mover.authority, &directory),
+             "list a directory in " STORE_MOUNT);
+        data_list(directory, add_if_created, &creating->directory);
+        os_handle_close(directory);
+    }
+    map_clear(&listed);
 }
 
 /* ---- contents ---- */
@@ -135,7 +190,7 @@ static void forget_changes(void)
     while (plan.name_count)
         free(plan.names[--plan.name_count].text);
     plan.chain_count = plan.claim_count = plan.piece_count = plan.file_count = 0;
-    plan.known_name_count = plan.locked_count = 0;
+    plan.known_name_count = plan.locked_count = plan.creating_count = 0;
     map_clear(&plan.links);
     map_clear(&plan.tokens);
     map_clear(&plan.inodes);
@@ -174,6 +229,9 @@ static void read_record(const struct journal_file *journal, const struct change_
     case CHANGE_XATTRS:
         plan.claims[file_of(r->subject)->last_claim - 1].xattrs =
             (struct piece){.bytes = r->bytes, .stored_at = at + sizeof *r, .journal = journal->file};
+        break;
+    case CHANGE_CREATING:
+        *APPEND(plan.creating, plan.creating_count) = (struct creating){r->subject, *(const struct change_links *)body};
         break;
     case CHANGE_LOCKED:
         *APPEND(plan.locked, plan.locked_count) = r->subject;

@@ -1,7 +1,4 @@
-/* job protect: the setting that keeps a job of sbatch from starting again on the partial files of a lost attempt.
- * Such a job goes back exactly, to a checkpoint or to its start, or else it fails.
- *
- * It is off by default, because scripts written for release 0.4 may rely on finding those files.
+/* job protect: the setting that gives the jobs of sbatch checkpoints, so that long ones survive a loss too.
  * It covers jobs on several nodes only with --several-nodes, because those then get other addresses. */
 #include "settings.h"
 
@@ -39,8 +36,7 @@ bool protection_add(struct sched_draft *draft, bool *is_too_large_out)
         return true;
     const bool is_covered = !spec->allocation || p.covers_several_nodes;
     *is_too_large_out = spec->allocation && is_covered && (spec->count > SCHED_MEMBERS_MAX || spec->max_nodes);
-    return sched_draft_option(draft, "rerun-lost", "no") && sched_draft_option(draft, "note", NOTE_PROTECTED "=yes") &&
-           (!is_covered || *is_too_large_out || sched_draft_option(draft, "checkpoint", p.interval));
+    return !is_covered || *is_too_large_out || sched_draft_option(draft, "checkpoint", p.interval);
 }
 
 static bool read_interval(const char *text, uint32_t *ms_out)

@@ -14,8 +14,6 @@ int setting_exchange(const char *key, const char *wanted, char value_out[SETTING
 
 /* ---- protect.c ---- */
 
-#define NOTE_PROTECTED "protected"
-
 struct protection {
     char interval[SETTING_BYTES];
     bool covers_several_nodes;
@@ -24,5 +22,5 @@ struct protection {
 int job_protect(const struct job_flags *flags, char **words);
 bool protection_applies(const struct sched_draft *draft, struct protection *protection_out);
 /* Applies that setting, unless the job has its own options for a loss. False: see draft->error.
- * A job that is too large gets no checkpoints, and fails after a loss. */
+ * A job that is too large gets no checkpoints. */
 bool protection_add(struct sched_draft *draft, bool *is_too_large_out);

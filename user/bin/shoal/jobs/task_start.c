@@ -20,6 +20,7 @@
 #include <jobs/store.h>
 #include <sched/indices.h>
 #include <shoal/mounts.h>
+#include <shoal/task_output.h>
 #include <signal.h>
 #include <sys/ioctl.h>
 #include <sys/stat.h>
@@ -44,8 +45,9 @@ struct start {
     const char *to_empty, *to_empty_if_local;
     bool is_not_emptied; /* an earlier run has failed to empty a file, and has said why */
     bool appends, awaits_nodes, is_slurm, is_step, holds, is_member, leads_session;
-    bool is_own[3];    /* of the streams; see own_output.h */
-    bool is_shared[3]; /* other tasks of the job write that file too */
+    bool is_watched, is_undone; /* the latter: its earlier attempt was taken back */
+    bool is_own[3];             /* of the streams; see own_output.h */
+    bool is_shared[3];          /* other tasks of the job write that file too */
 };
 
 static uint64_t number_in(const char *name)
@@ -229,6 +231,7 @@ static bool is_output(const char *path, const char *output_path)
 static bool open_streams(const struct start *s, const struct pattern_values *values)
 {
     static char paths[3][STORE_PATH_MAX];
+    const int of_task = s->is_watched ? O_TASK_OUTPUT : 0;
     for (int fd = STDIN_FILENO; fd <= STDERR_FILENO; fd++) {
         const int writing = O_WRONLY | O_CREAT | O_APPEND | (s->appends || s->is_shared[fd] ? 0 : O_TRUNC);
         errno = ENAMETOOLONG;
@@ -236,7 +239,7 @@ static bool open_streams(const struct start *s, const struct pattern_values *val
             return fail("%s: %s", s->streams[fd], strerror(errno)), false;
         const bool joins = fd == STDERR_FILENO && s->streams[STDOUT_FILENO] &&
                            (s->streams[fd] ? is_output(paths[fd], paths[STDOUT_FILENO]) : !s->is_step);
-        const int open_flags = fd == STDIN_FILENO ? O_RDONLY : writing;
+        const int open_flags = fd == STDIN_FILENO ? O_RDONLY : writing | of_task;
         bool cannot_open;
         if (joins)
             cannot_open = dup2(STDOUT_FILENO, fd) != fd;
@@ -378,6 +381,8 @@ int task_start_run(int argc, char **argv)
         CLI_FLAG("not-emptied", 0, &s.is_not_emptied),
         CLI_FLAG("own-output", 0, &s.is_own[STDOUT_FILENO]),
         CLI_FLAG("own-error", 0, &s.is_own[STDERR_FILENO]),
+        CLI_FLAG("watched", 0, &s.is_watched),
+        CLI_FLAG("undone", 0, &s.is_undone),
         CLI_FLAG("await-nodes", 0, &s.awaits_nodes),
         CLI_FLAG("slurm", 0, &s.is_slurm),
         CLI_FLAG("step", 0, &s.is_step),
@@ -420,6 +425,10 @@ int task_start_run(int argc, char **argv)
         print_end(STDERR_FILENO, &values, "starts again", earlier_end);
         unsetenv("SHOAL_EARLIER_END");
     }
+    if (s.is_slurm && s.is_undone)
+        dprintf(STDERR_FILENO,
+                "slurmstepd-%s: job %llu starts afresh; what it had written is in " UNDONE_ROOT "/%llu\n", values.node,
+                (unsigned long long)values.id, (unsigned long long)values.job);
     const struct control_allocation *allocation = s.awaits_nodes ? allocation_current() : NULL;
     if (s.is_slurm)
         slurm_set_batch_variables(&values, allocation);

@@ -216,6 +216,7 @@ enum slurm_state {
     STATE_NODE_FAIL,
     STATE_OUT_OF_MEMORY,
     STATE_DEADLINE,
+    STATE_PREEMPTED,
     STATES
 };
 #define STATES_ACTIVE ((1u << STATE_COMPLETED) - 1)

@@ -137,9 +137,11 @@ static const char *loss_text(enum loss_cause cause)
 {
     if (cause == LOSS_DAMAGED)
         return "its checkpoint is damaged";
+    if (cause == LOSS_PREEMPTED)
+        return "preempted, and its files cannot go back to its start; `job retry` continues on them";
     if (cause == LOSS_UNJOURNALED)
         return "lost: it had no checkpoint, and its changes to /data or an NFS mount were not recorded";
-    return "lost: its files cannot go back to its checkpoint or its start";
+    return "lost: its files cannot go back to its checkpoint or its start; `job retry` continues on them";
 }
 
 static void describe_end(const struct task_row *task, char *to, uint32_t capacity)

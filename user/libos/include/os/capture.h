@@ -18,12 +18,19 @@ static inline bool capture_is_permitted(handle_t authority)
     return os_handle_info(authority, &info) == E_OK && info.type == OBJECT_SYSTEM && (info.rights & RIGHT_MANAGE);
 }
 
-/* Zeroed unless the caller belongs to a movable task. */
-static inline struct task_mark request_mark(const struct request *r)
+/* Zeroed unless the caller belongs to a movable or a watched task. */
+static inline struct task_mark request_any_mark(const struct request *r)
 {
     struct task_mark mark = {0};
     (void)os_capture(r->reply, OP_REPLY_MARK, (uint64_t)&mark, 0, 0, 0);
     return mark;
+}
+
+/* Zeroed unless the caller belongs to a movable task. */
+static inline struct task_mark request_mark(const struct request *r)
+{
+    const struct task_mark mark = request_any_mark(r);
+    return mark_is_movable(&mark) ? mark : (struct task_mark){0};
 }
 
 /* Before a server lets a call reach outside the caller's task. `other`: the task at the other end, if there is one.

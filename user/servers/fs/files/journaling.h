@@ -29,6 +29,7 @@ struct naming {
     struct array pending, recorded;
     uint64_t pending_claims, recorded_claims; /* checksums of the claims among those */
     uint32_t count;
+    uint64_t creates_in; /* the directory, if it only creates an inode */
     uint64_t kept_bytes; /* of the file that it removes */
 };
 

@@ -4,10 +4,11 @@
 #include "files/names/links.h"
 #include "journal/journal.h"
 
-#define CLAIMS_MAX  3u    /* for one change. It needs more only if writers without the journal keep changing the file */
-#define SAVED_SLOTS 1024u /* blocks whose saved pieces an open file remembers */
-#define PIECES      16u
-#define PIECE_BYTES (CHUNK_BYTES / PIECES)
+#define CLAIMS_MAX 3u /* for one change. It needs more only if writers without the journal keep changing the file */
+#define WATCHED_COPIES_MAX (256u << 20) /* bytes. Nobody has asked for the journal of a watched task */
+#define SAVED_SLOTS        1024u        /* blocks whose saved pieces an open file remembers */
+#define PIECES             16u
+#define PIECE_BYTES        (CHUNK_BYTES / PIECES)
 
 /* Which pieces of the file the journal has. What this forgets is only recorded again. */
 struct saved_pieces {
@@ -149,6 +150,9 @@ static err_t record(struct journal *j, struct file *file, uint64_t bytes, bool w
     const uint64_t cut = cuts ? smaller(tenure->base - bytes, inode_attributes(&file->inode).allocated_bytes) : 0;
     if (!claim.bytes && !overwritten && !cuts)
         return E_OK;
+    j->copied_bytes += overwritten + cut;
+    if (journal_is_of_watched(j->number) && j->copied_bytes > WATCHED_COPIES_MAX)
+        return journal_abandon(j, "overwritten more than 256 MiB in /data");
     TRY(journal_watch_space(j->fs, (struct writer){j->task, j->number, 0}, 0, overwritten + cut));
     if (j->state == JOURNAL_ABANDONED)
         return E_OK;

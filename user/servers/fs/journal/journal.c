@@ -5,6 +5,7 @@
  * - Less than an eighth of /data is free, and the journals keep more than is left.
  * - Other programs keep changing a file or name while the task's change is being recorded.
  * - Two programs map a file writable.
+ * - A watched task has overwritten so much that the copies would slow it down, or it can no longer be repeated.
  * - A task with `--undo never` makes its first change. */
 #include "journal/journal.h"
 #include "files/accounts/reservations.h"
@@ -16,6 +17,7 @@
 #include <base/crc32c.h>
 #include <base/format.h>
 
+#define JOBS_DIRECTORY   "/.jobs"
 #define JOURNALS_KEPT    256u       /* in memory */
 #define NOTICEABLE_BYTES (1u << 20) /* a journal that keeps less is never in the way */
 #define LOW_SPACE_SHARE  8u         /* of /data */
@@ -176,13 +178,37 @@ struct batch batch_begin(struct journal *j)
     return b;
 }
 
-/* The task's directory has the group of its owner. */
+static err_t make_directory(struct fs *fs, const char *path)
+{
+    return path_create(fs, ADMIN, path, FILE_DIRECTORY, 0755, NO_BYTES, NULL);
+}
+
+err_t journal_begin(struct fs *fs, struct writer writer, uint32_t attempt)
+{
+    const struct path directory = path_of(writer.task, 0, NULL);
+    err_t err = make_directory(fs, directory.text);
+    if (err == E_NO_ENTRY) {
+        (void)make_directory(fs, JOBS_DIRECTORY);
+        (void)make_directory(fs, CHECKPOINTS_DIRECTORY);
+        err = make_directory(fs, directory.text);
+    }
+    TRY(err);
+    const struct change_begun begun = {.volume = fs->roster->volume, .attempt = attempt};
+    struct array first = {0};
+    change_encode(&first, CHANGE_BEGUN, 0, SLICE_OF(begun), NO_BYTES);
+    err = path_create(fs, ADMIN, path_of(writer.task, writer.journal, CHANGES_SUFFIX).text, FILE_REGULAR, 0600,
+                      array_slice(&first), NULL);
+    array_free(&first);
+    return err;
+}
+
+/* The task's directory has the group of its owner, unless the task is only watched. */
 static err_t spare_reserve(struct journal *j)
 {
     struct inode directory;
     if (!j->fs->accounts->is_warned || j->state != JOURNAL_RECORDS)
         return E_OK;
-    if (j->role == ROLE_UNKNOWN) {
+    if (j->role == ROLE_UNKNOWN && !journal_is_of_watched(j->number)) {
         TRY(path_lookup(j->fs, ADMIN, path_of(j->task, 0, NULL).text, &directory));
         j->role = directory.fields.group == OWNER_ADMIN ? ROLE_ADMIN : ROLE_LIMITED;
         value_drop(directory.value);
@@ -220,7 +246,7 @@ err_t batch_finish(struct batch *b)
 {
     if (b->file) {
         mutex_lock(&b->file->mutex);
-        if (!b->err)
+        if (!b->err && !b->is_lazy)
             b->err = file_commit(b->file);
         if (!b->err && b->file->failures != b->failures)
             b->err = b->file->last_failure;

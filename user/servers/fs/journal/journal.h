@@ -1,5 +1,5 @@
-/* Writes the journals of abi/changes.h for tasks with checkpoints. The kernel tells which journal a caller has, and
- * the inodes tell what it has recorded, so a server may forget a journal at any time.
+/* Writes the journals of abi/changes.h for watched tasks and those with checkpoints. The kernel tells which journal a
+ * caller has, and the inodes tell what it has recorded, so a server may forget a journal at any time.
  *
  *   - A change is recorded inside the attempt that makes it, from the inodes that its swap compares.
  *   - A journal never fails a change for lack of space, or makes it wait for other writers. It is abandoned instead.
@@ -11,6 +11,8 @@
 #pragma once
 
 #include "files/journaling.h"
+
+#include <abi/loss.h>
 
 struct file;
 
@@ -25,10 +27,14 @@ struct journal {
     enum { ROLE_UNKNOWN, ROLE_ADMIN, ROLE_LIMITED } role; /* of the task */
     uint64_t removed;                 /* the inode of its directory for removed files; 0: not known yet */
     uint64_t kept_bytes, kept_before; /* the space that it takes, and that the task's previous journal does */
+    uint64_t copied_bytes;            /* of earlier contents, by this server */
     uint64_t checked_at,
-        allowance;        /* when free space was last looked at; how much may be written until the next look */
-    uint64_t measured_at; /* of a job: the free bytes when it last measured what all members keep; 0: never */
-    uint64_t locked[16];  /* some inodes that it has a CHANGE_LOCKED for */
+        allowance;             /* when free space was last looked at; how much may be written until the next look */
+    uint64_t measured_at;      /* of a job: the free bytes when it last measured what all members keep; 0: never */
+    struct change_links links; /* of a watched task: the ids that its changes get */
+    uint64_t next_link;
+    uint64_t creating_in[16]; /* some directories that it has a CHANGE_CREATING with `links` for */
+    uint64_t locked[16];      /* some inodes that it has a CHANGE_LOCKED for */
 };
 
 /* Records that become durable together. */
@@ -37,9 +43,12 @@ struct batch {
     struct file *file;
     uint32_t failures;
     err_t err;
-    bool undoes; /* an undo must not stop halfway, so it may take the reserve */
+    bool is_lazy; /* batch_finish() does not wait for that */
+    bool undoes;  /* an undo must not stop halfway, so it may take the reserve */
 };
 
+/* As recovery.begin. */
+err_t journal_begin(struct fs *fs, struct writer writer, uint32_t attempt);
 /* For a change that is about to be made. NULL: it needs no record. journal_leave() accepts that too. */
 err_t journal_enter(struct fs *fs, struct writer writer, struct journal **journal);
 void journal_leave(struct journal *j);

@@ -2,7 +2,8 @@
 #include "files/names/links.h"
 #include "journal/journal.h"
 
-#define RECORDS_MAX 4u /* for one request. It needs more only if others keep changing the same names or files */
+#define LINKS_RESERVED (1u << 20)
+#define RECORDS_MAX    4u /* for one request. It needs more only if others keep changing the same names or files */
 
 static bool records(const struct naming *c)
 {
@@ -18,6 +19,19 @@ static err_t abandon(struct naming *c, const char *deed)
     return E_CONFLICT;
 }
 
+static uint64_t take_link(struct journal *j)
+{
+    if (!journal_is_of_watched(j->number))
+        return fs_token(j->fs);
+    if (j->next_link == j->links.end) {
+        j->next_link = fs_token(j->fs);
+        j->links = (struct change_links){j->next_link, j->next_link + LINKS_RESERVED};
+        j->fs->last_token = j->links.end;
+        memset(j->creating_in, 0, sizeof j->creating_in);
+    }
+    return j->next_link++;
+}
+
 static err_t naming_begin(struct view *view, struct naming *c)
 {
     journal_leave(c->journal);
@@ -26,7 +40,7 @@ static err_t naming_begin(struct view *view, struct naming *c)
     if (!c->journal)
         return E_OK;
     if (!c->link) {
-        c->link = fs_token(view->fs);
+        c->link = take_link(c->journal);
         c->hidden_link = fs_token(view->fs) | LINK_HIDDEN;
     }
     return view_validate(view); /* no record describes a stale inode */
@@ -75,6 +89,7 @@ static err_t naming_create(struct naming *c, const struct slot *to, struct inode
         return E_OK;
     *storage = (struct tenure){c->journal->inode, c->link, 0, true};
     inode->tenure = SLICE_OF(*storage);
+    c->creates_in = to->directory->value->id;
     add_name(c, inode, NULL, to, c->link);
     return E_OK;
 }
@@ -161,6 +176,23 @@ static bool may_have_met_others(const struct naming *c)
     return !(c->writer.journal & JOURNAL_OF_JOB) || c->pending_claims != c->recorded_claims;
 }
 
+/* Only the first creation of a watched task in a directory waits for its record. The undo finds the others there. */
+static err_t finish_record(const struct naming *c, struct batch *b)
+{
+    struct journal *j = c->journal;
+    const struct change_links links = j->links;
+    if (!c->creates_in || c->link < links.first || c->link >= links.end)
+        return batch_finish(b);
+    uint64_t *known = &j->creating_in[c->creates_in % (sizeof j->creating_in / sizeof *j->creating_in)];
+    b->is_lazy = *known == c->creates_in;
+    if (!b->is_lazy)
+        batch_add(b, CHANGE_CREATING, c->creates_in, SLICE_OF(links), NO_BYTES);
+    TRY(batch_finish(b));
+    if (links.first == j->links.first)
+        *known = c->creates_in;
+    return E_OK;
+}
+
 static err_t naming_record(struct naming *c)
 {
     if (!c->pending.bytes)
@@ -179,7 +211,7 @@ static err_t naming_record(struct naming *c)
     batch_append(&b, array_slice(&c->pending));
     c->recorded.bytes = 0;
     array_add(&c->recorded, array_slice(&c->pending));
-    const err_t err = batch_finish(&b);
+    const err_t err = finish_record(c, &b);
     if (err) /* the next attempt must not take it for durable */
         array_add(&c->recorded, SLICE_OF(err));
     TRY(err == E_FULL ? abandon(c, NULL) : err);

@@ -27,11 +27,25 @@ struct fence request_fence(const struct request *r)
 }
 
 /* The mark of a caller that has gone is unknown, and its change could escape its journal. */
-err_t request_writer(const struct request *r, struct writer *writer)
+static err_t read_mark(const struct request *r, struct task_mark *mark)
 {
-    struct task_mark mark = {0};
-    if (os_capture(r->reply, OP_REPLY_MARK, (uint64_t)&mark, 0, 0, 0).err == E_GONE)
-        return E_INTERRUPTED;
+    *mark = (struct task_mark){0};
+    return os_capture(r->reply, OP_REPLY_MARK, (uint64_t)mark, 0, 0, 0).err == E_GONE ? E_INTERRUPTED : E_OK;
+}
+
+/* The first change of a watched task is taken back until the job server has begun its journal, or removed its mark. */
+err_t request_writer(const struct request *r, bool counts_as_change, struct writer *writer)
+{
+    struct task_mark mark;
+    TRY(read_mark(r, &mark));
+    if (journal_is_of_watched(mark.journal)) {
+        if (!counts_as_change)
+            mark = (struct task_mark){0};
+        else if (reply_may_reach(r->reply, REACH_DATA, 0))
+            TRY(read_mark(r, &mark));
+        else
+            return E_INTERRUPTED;
+    }
     *writer = (struct writer){mark.task, mark.journal, 0};
     if (mark.journal & JOURNAL_OF_JOB)
         writer->task = task_first_member(mark.task);

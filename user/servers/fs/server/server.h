@@ -89,7 +89,8 @@ void *request_scratch(const struct request *r); /* IPC_LENT_MAX bytes, valid unt
 /* Moves an array's bytes to the scratch memory. */
 const void *request_output(const struct request *r, struct array *bytes, uint32_t *length);
 struct fence request_fence(const struct request *r);
-err_t request_writer(const struct request *r, struct writer *writer); /* E_INTERRUPTED: the caller has gone */
+/* `counts_as_change` matters only for a watched task. E_INTERRUPTED: the caller has gone, or will ask again. */
+err_t request_writer(const struct request *r, bool counts_as_change, struct writer *writer);
 /* Strips "/data". */
 err_t path_below_mount(const char *absolute, const char **path);
 
@@ -113,8 +114,8 @@ bool badge_close(uint64_t badge);
 /* Blocks until the inode's open files that are closed by now have released their locks, or `caller` is closed itself.
  */
 void badges_await_closes(uint64_t inode, uint64_t caller, uint64_t deadline);
-struct opener *badge_opener(uint64_t badge);                          /* NULL if it names none */
-err_t request_origin(const struct request *r, struct origin *origin); /* of a request on an open file */
+struct opener *badge_opener(uint64_t badge);                                        /* NULL if it names none */
+err_t request_origin(const struct request *r, bool changes, struct origin *origin); /* of a request on an open file */
 
 /* mirror.c */
 err_t serve_memory(struct request *r, const struct file_memory_in *in, struct file_memory_out *out);

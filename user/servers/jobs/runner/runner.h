@@ -14,8 +14,10 @@
 #pragma once
 
 #include <abi/barriers.h>
+#include <abi/capture.h>
 #include <base/assert.h>
 #include <jobs/checkpoint.h>
+#include <jobs/ending.h>
 #include <jobs/log.h>
 #include <jobs/store.h>
 #include <jobs/usage_series.h>
@@ -114,12 +116,21 @@ struct keeping {
     uint32_t reached;            /* what it has done since the checkpoint that it goes back to; see reach.c */
     handle_t budget;             /* while the witness looks after it */
     bool is_witnessed;           /* the witness uses the task without the lock */
+    bool lacks_recorder;         /* the witness has started a thread for it, which has yet to find it */
     _Atomic bool is_saving;      /* or waits for its turn */
     handle_t stream;             /* for the mover, during a direct move */
     struct passage passage;
     bool has_ended, has_left;
     bool is_restored; /* it continues from a checkpoint */
     bool gave_up;     /* it could not be saved, so a preemption or a shutdown terminates it */
+};
+
+/* Of a watched task. While it runs, only the witness uses this. */
+struct watching {
+    uint32_t trace; /* as the scheduler has it */
+    bool has_journal;
+    bool is_disowned; /* the scheduler has ended its allocation */
+    uint64_t late_at;
 };
 
 struct task {
@@ -170,6 +181,7 @@ struct task {
     } conclusion; /* runner.lock guards it against other threads than the worker */
     struct output output;
     struct keeping keeping;
+    struct watching watching;
     struct arrival *arrival; /* NULL: it does not come straight from another node */
 };
 
@@ -219,6 +231,7 @@ void directory_keep_files(struct task *task);        /* fails the task if a file
 void worker_assign(struct task *task);
 /* Blocks. A lost attempt may still run, on a node that was paused or cut off. After this it cannot write to /data. */
 err_t fence_lost_attempt(void);
+int fence_for_undo(char reason_out[MOVE_REASON_MAX + 1]); /* the same; returns 0 or MOVER_FAILED */
 
 /* Its first process runs no command, and holds an allocation's node for steps. */
 static inline bool task_only_holds(const struct task *task)
@@ -237,7 +250,7 @@ char **task_command(const struct task *task, bool is_check, struct emptying empt
                     char *const *words);
 char **exec_command_of(const struct task *task, const char *directory, char *const *words);
 
-/* launch.c: all block. A movable task is only prepared. */
+/* launch.c: all block. A movable task is only prepared, and so is one that owes an undo. */
 err_t task_launch(struct task *task, const char *item);
 /* `logged`: its output goes to the task's standard error. */
 err_t health_check_launch(const struct task *task, const char *item, bool logged, struct spawned *check_out);
@@ -254,6 +267,23 @@ static inline uint64_t task_id(const struct task *task)
 static inline bool task_is_member(const struct task *task)
 {
     return sched_has_members(&task->job->spec);
+}
+
+static inline bool task_is_watched(const struct task *task)
+{
+    return !task->job->spec.movable && task->row.flags & TASK_WATCHED;
+}
+
+static inline bool task_owes_undo(const struct task *task)
+{
+    return !task->job->spec.movable && task->row.flags & TASK_OWES_UNDO;
+}
+
+/* Whether the output file of a job of sbatch gets a line that explains the task's end. */
+static inline bool end_needs_notice(const struct task *task)
+{
+    return ending_needs_words(task->end.cause, task->end.code) ||
+           (task_owes_undo(task) && task->end.cause == TASK_UNRESTORABLE);
 }
 
 static inline uint64_t task_ran_ms(const struct task *task)
@@ -290,9 +320,19 @@ uint32_t reach_since(const struct task *task, uint64_t checkpoint);
 bool reach_is_outside(const struct task *task, uint32_t kinds);
 void reach_note(const struct task *task, uint32_t kinds, bool repeats);
 
-/* witness.c: for a task with a journal, before it runs. Unless it fails, it takes the handle to the task's Budget. */
-err_t witness_add(struct task *task, handle_t budget);
-void witness_remove(struct task *task); /* blocks */
+/* witness.c: both block. The first is for a prepared process. If the mark has a journal, it adds the task. */
+err_t task_set_mark(struct task *task, handle_t control, struct task_mark mark);
+void witness_remove(struct task *task);
+
+/* watched.c */
+err_t watched_begin(struct task *task, handle_t control); /* before its process starts */
+/* Takes back its earlier attempt, and starts its process. False: it has ended instead, as *end_out says. */
+bool watched_start_afresh(struct task *task, struct spawn_end *end_out);
+/* Adds to its trace. False: the allocation has ended. */
+bool watched_record(struct task *task, uint32_t deeds);
+uint64_t watched_expires_at(const struct task *task);   /* when to record TRACE_LATE. It does not block */
+void watched_note_local_files(const struct task *task); /* after its end, while it has its process */
+void watched_finish(const struct task *task);           /* before its end is reported */
 
 /* keeper.c: a thread saves a running movable task when that is due. keeper_stop() blocks. */
 void keeper_start(struct task *task);

@@ -63,6 +63,16 @@ err_t fence_lost_attempt(void)
     return err;
 }
 
+int fence_for_undo(char reason[MOVE_REASON_MAX + 1])
+{
+    const err_t err = fence_lost_attempt();
+    if (!err)
+        return 0;
+    snprintf(reason, MOVE_REASON_MAX + 1, "cannot keep its old node from writing to " STORE_MOUNT ": %s",
+             os_error_text(err));
+    return MOVER_FAILED;
+}
+
 /* Blocks. The other processes of a task that is being stopped have the rest of its grace period. */
 static void await_descendants(struct task *task)
 {
@@ -98,6 +108,8 @@ static struct spawn_end execute(struct task *task, const char *item)
     }
     if (err)
         return (struct spawn_end){.cause = TASK_NOT_STARTED, .code = err};
+    if (task_owes_undo(task) && !watched_start_afresh(task, &end))
+        return end;
     task->item = item;
     samples_begin(task);
     task->running_at = now_ns();
@@ -165,6 +177,7 @@ static void run(struct task *task)
     if (task_is_member(task))
         member_settle(task);
     witness_remove(task);
+    watched_note_local_files(task);
     enter_phase(task, PHASE_STORING);
     if (task->job->spec.movable)
         execs_end(task);
@@ -186,6 +199,7 @@ static void run(struct task *task)
         movable_remove_files(task);
     scratch_remove(task);
     archive_log(task);
+    watched_finish(task);
     const bool was_preempted = task->row.stop == TASK_STOP_PREEMPT && task->terminate_at && !task->stop_cause;
     if (was_preempted && task->keeping.gave_up && task->end.cause < TASK_MOVED && format_level() >= LEVEL_RECOVERY)
         task->end = (struct spawn_end){.cause = TASK_NOT_SAVED};

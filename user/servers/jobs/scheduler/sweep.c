@@ -68,18 +68,17 @@ static uint32_t checkpoints_unused_up_to(uint64_t task)
     return id > snapshot.last_id ? 0 : UINT32_MAX;
 }
 
+/* The directories of watched tasks are in the same place. */
 static bool note_movables(void)
 {
     size_t count = 1;
     for (uint32_t i = 0; i < sched->job_count; i++)
-        count += sched->jobs[i]->spec.movable ? 1 + sched->jobs[i]->allocated + sched->jobs[i]->waiting : 0;
+        count += 1 + sched->jobs[i]->allocated + sched->jobs[i]->waiting;
     free(snapshot.movables);
     snapshot.movables = calloc(count, sizeof *snapshot.movables);
     snapshot.movable_count = 0;
     for (uint32_t i = 0; snapshot.movables && i < sched->job_count; i++) {
         const struct sched_job *job = sched->jobs[i];
-        if (!job->spec.movable)
-            continue;
         for (const struct sched_task *task = job->tasks; task; task = task->next)
             if (task->row.state != TASK_ENDED)
                 snapshot.movables[snapshot.movable_count++] =

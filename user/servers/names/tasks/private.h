@@ -16,5 +16,6 @@ bool users_others_write(uint32_t node, uint64_t task);       /* they have it ope
 bool users_is_left_over(uint32_t node, uint64_t *share_out); /* as SAVED_LEFTOVER */
 /* Whether it has stayed here when the task left this node, or ended on it. */
 bool users_is_left_copy(uint32_t content, uint64_t task);
+bool users_has_changed_files(uint64_t user, bool with_scratch); /* as SAVED_CHANGES */
 void users_remove_files(uint64_t task);
 uint64_t users_task_ended(const struct saved_end *end); /* returns the bytes that it has freed */

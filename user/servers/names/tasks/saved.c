@@ -281,6 +281,10 @@ static err_t serve_load(struct request *r, const struct capture_load_in *in, str
         out->number = disk_errors_of(users_of_end(in->record));
         return E_OK;
     }
+    if (in->what == SAVED_CHANGES && in->record_length == sizeof(struct saved_end)) {
+        out->number = users_has_changed_files(users_of_end(in->record), in->subject != 0);
+        return E_OK;
+    }
     if (!in->subject)
         return E_NO_RIGHT;
     if (in->what == SAVED_STATUS)

@@ -11,6 +11,7 @@
 #include "paths/paths.h"
 #include "private.h"
 
+#include <abi/mounts.h>
 #include <abi/saved.h>
 #include <abi/share.h>
 #include <base/assert.h>
@@ -164,6 +165,25 @@ bool users_is_left_over(uint32_t n, uint64_t *share_out)
     if (!may_be_replaced(u->changer) || task_of_user(u->changer))
         return false;
     return content->kind != FILE_DIRECTORY && (!u->task || u->task_has_ended) && !is_in_use(content);
+}
+
+static bool is_below(const char *path, const char *directory)
+{
+    return strncmp(path, directory, strlen(directory)) == 0 && path[strlen(directory)] == '/';
+}
+
+bool users_has_changed_files(uint64_t user, bool with_scratch)
+{
+    static char buffer[PATH_BYTES_MAX];
+    for (uint32_t n = MEMFS_ROOT; n != MEMFS_NONE; n = memfs_next_below(&memfs, MEMFS_ROOT, n)) {
+        const struct memfs_node *content = &memfs.nodes[memfs_content(&memfs, n)];
+        if (content->kind != FILE_REGULAR || content->users.changer != user)
+            continue;
+        const char *path = memfs_path(&memfs, n, buffer);
+        if (!path || (!is_below(path, LAYERS_DIRECTORY) && (with_scratch || !is_below(path, MOUNT_JOBS))))
+            return true;
+    }
+    return false;
 }
 
 /* ---- abandoned files ---- */

@@ -2,7 +2,7 @@
  * after each checkpoint is therefore taken back until the scheduler has recorded that; see docs/internals/undo.md.
  *
  * A store to a shared mapping makes no request. So the mapping counts as the change, and refuses checkpoints.
- * A task's output file is exempt, because the mover can take it back. */
+ * A task's output file is exempt, because the mover can take it back, or else the task is only watched. */
 #include <os/capture.h>
 
 #include "server.h"
@@ -23,7 +23,7 @@ err_t reach_change_path(const struct caller *caller, bool is_guess)
 {
     const struct worker *w = container_of(caller, struct worker, caller);
     TRY(await_flocks(w->request, w->walk.client.user));
-    if (!request_mark(w->request).journal || w->bind & OPEN_TASK_OUTPUT)
+    if (!request_any_mark(w->request).journal || w->bind & OPEN_TASK_OUTPUT)
         return E_OK;
     if (is_guess)
         return E_AGAIN;
@@ -33,7 +33,7 @@ err_t reach_change_path(const struct caller *caller, bool is_guess)
 static err_t change_file(const struct request *r, bool is_exempt)
 {
     TRY(await_flocks(r, worker_of(r)->file->user));
-    const struct task_mark mark = request_mark(r);
+    const struct task_mark mark = request_any_mark(r);
     if (mark.task)
         worker_of(r)->file->task = mark.task;
     if (!mark.journal || is_exempt)

@@ -86,9 +86,9 @@ static err_t give_opened(struct request *r, struct inode *inode, uint32_t flags,
 
 static uint32_t without_bind(const struct request *r, uint32_t flags)
 {
-    worker_of(r)->bind |= flags & OPEN_BIND_BITS;
+    worker_of(r)->bind |= flags & (OPEN_BIND_BITS | OPEN_TASK_OUTPUT);
     walk_of(r)->is_read_only |= (flags & OPEN_BIND_READ_ONLY) != 0;
-    return flags & ~OPEN_BIND_BITS;
+    return flags & ~(OPEN_BIND_BITS | OPEN_TASK_OUTPUT);
 }
 
 static err_t on_open(struct request *r, const struct directory_open_at_in *in, struct directory_open_at_out *out)

@@ -2,6 +2,7 @@
 #include "process.h"
 
 #include <abi/launch.h>
+#include <os/capture.h>
 #include <os/syscall.h>
 #include <string.h>
 
@@ -45,6 +46,8 @@ err_t serve_launch(struct request *r, const struct process_launch_in *in, struct
     struct image image;
     if (in->plan_length != sizeof *plan)
         return E_INVALID;
+    if (plan->start && !child_calling(r) && !reply_may_reach(r->reply, REACH_WORK, 0))
+        return E_INTERRUPTED;
     const struct process_prepare_in prepare = {.path = in->path, .path_length = in->path_length, .flags = plan->flags};
     err_t err = process_handlers.prepare(r, &prepare, &prepared);
     if (err)

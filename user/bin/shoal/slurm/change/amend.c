@@ -4,7 +4,6 @@
 #include <sched/ranks.h>
 
 #include "changes.h"
-#include "jobs/settings.h"
 #include "planning.h"
 #include "slurm/submit/waiting.h"
 
@@ -96,8 +95,7 @@ static err_t requeue(struct job_summary *job, uint32_t rank, void *holds)
     err_t err = control_job_spec(control(), job->row.id, &stored);
     if (err)
         return err;
-    if (sched_spec_note(&stored.spec, SCHED_NOTE_SLURM) && !stored.spec.rerun_lost &&
-        !sched_spec_note(&stored.spec, NOTE_PROTECTED))
+    if (sched_spec_forbids_requeue(&stored.spec))
         return control_fail(control(), E_CONFLICT, "only a batch job without --no-requeue can be requeued");
     if (*(bool *)holds)
         err = hold(job, rank == ANY_RANK ? NULL : brief_text("%u", rank), holds);

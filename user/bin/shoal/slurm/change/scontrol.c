@@ -68,7 +68,7 @@ static void show_job(const struct slurm_row *row, void *count)
     next_line();
     printf("JobState=%s Reason=%s Dependency=%s", get_state(row), get_reason(row), get_dependency(row));
     next_line();
-    printf("Requeue=%u Restarts=%s BatchFlag=%d Reboot=0 ExitCode=%s", spec->rerun_lost, get_restarts(row),
+    printf("Requeue=%u Restarts=%s BatchFlag=%d Reboot=0 ExitCode=%s", spec->rerun_lost != 0, get_restarts(row),
            !command || strcmp(command, "sbatch") == 0, get_exit_code(row));
     next_line();
     show_times(row);

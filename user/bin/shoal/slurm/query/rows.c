@@ -20,7 +20,7 @@
 static const char *const states[STATES][2] = {{"PENDING", "PD"},        {"RUNNING", "R"},    {"SUSPENDED", "S"},
                                               {"COMPLETING", "CG"},     {"COMPLETED", "CD"}, {"CANCELLED", "CA"},
                                               {"FAILED", "F"},          {"TIMEOUT", "TO"},   {"NODE_FAIL", "NF"},
-                                              {"OUT_OF_MEMORY", "OOM"}, {"DEADLINE", "DL"}};
+                                              {"OUT_OF_MEMORY", "OOM"}, {"DEADLINE", "DL"},  {"PREEMPTED", "PR"}};
 
 const char *slurm_state_name(enum slurm_state state)
 {
@@ -34,7 +34,7 @@ const char *slurm_state_code(enum slurm_state state)
 
 uint32_t slurm_read_states(const char *list)
 {
-    static const char never_reached[] = "BF,BOOT_FAIL,CF,CONFIGURING,PR,PREEMPTED,RD,RESV_DEL_HOLD,RF,"
+    static const char never_reached[] = "BF,BOOT_FAIL,CF,CONFIGURING,RD,RESV_DEL_HOLD,RF,"
                                         "REQUEUE_FED,RH,REQUEUE_HOLD,RQ,REQUEUED,RS,RESIZING,RV,REVOKED,SI,SIGNALING,"
                                         "SE,SPECIAL_EXIT,SO,STAGE_OUT,ST,STOPPED";
     uint32_t mask = 0;

@@ -68,7 +68,7 @@ static const char *get_batch_flag(const struct slurm_row *row)
 
 static const char *get_requeue(const struct slurm_row *row)
 {
-    return number_text(row->job->brief.spec.rerun_lost);
+    return number_text(row->job->brief.spec.rerun_lost != 0);
 }
 
 static const char *get_wait_status(const struct slurm_row *row)

@@ -142,6 +142,19 @@ static bool would_lose_protection(const struct sched_draft *draft)
     return min == 1 || (protection.covers_several_nodes && min <= SCHED_MEMBERS_MAX);
 }
 
+/* A scheduler of release 0.8 would repeat a job with SCHED_RERUN_FRESH on its partial files. */
+static void choose_requeueing(struct sched_draft *draft)
+{
+    if (sched_draft_has(draft, "rerun-lost"))
+        return;
+    if (batch.requeues)
+        draft_set(draft, "rerun-lost", "%s", batch.requeues);
+    else if (control_format_level(control()) >= LEVEL_FRESH_STARTS)
+        draft->spec.rerun_lost = SCHED_RERUN_FRESH;
+    else
+        draft_set(draft, "note", SCHED_NOTE_PROTECTED "=yes");
+}
+
 static void translate(struct sched_draft *draft, const struct script *script)
 {
     if (batch.array)
@@ -165,9 +178,7 @@ static void translate(struct sched_draft *draft, const struct script *script)
     if (is_too_large)
         slurm_warn("warning: the job gets no checkpoints, which need a fixed number of at most %u nodes",
                    SCHED_MEMBERS_MAX);
-    if (!batch.requeues && !sched_draft_has(draft, "rerun-lost"))
-        snakemake_guard(draft, script);
-    set_default(draft, "rerun-lost", batch.requeues ? batch.requeues : "yes");
+    choose_requeueing(draft);
 }
 
 static void keep_worst_status(const struct slurm_row *row, void *context)

@@ -64,7 +64,3 @@ void script_add(struct sched_draft *draft, const struct script *script);
 
 /* After all options: adds what the script's #PBS or #BSUB lines ask for to `request` and to *array. */
 void other_schedulers_read(const struct script *script, const char **array);
-
-/* ---- snakemake.c ---- */
-
-void snakemake_guard(struct sched_draft *draft, const struct script *script); /* after script_add */

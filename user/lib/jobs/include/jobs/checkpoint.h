@@ -87,6 +87,8 @@ int checkpoint_discard(uint64_t task, uint64_t number, uint64_t instead);
 int checkpoint_collect(uint64_t task, uint64_t newest, uint64_t previous);
 /* For a task that runs: ends the locks that its checkpoints hold and, if it never returns to one, their open files. */
 int checkpoint_release(uint64_t task, bool may_return);
+/* Removes the files of this allocation and all earlier ones. */
+int checkpoint_remove(uint64_t task, uint32_t allocation);
 /* Removes each task's files up to the allocation that `unused_up_to` returns for it. */
 int checkpoint_sweep(uint32_t (*unused_up_to)(uint64_t task));
 

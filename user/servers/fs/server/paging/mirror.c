@@ -52,7 +52,7 @@ err_t serve_memory(struct request *r, const struct file_memory_in *in, struct fi
     if (r->remote)
         return E_NODE_BOUND;
     struct origin origin;
-    TRY(request_origin(r, &origin));
+    TRY(request_origin(r, in->flags & FILE_MAP_SHARED && in->flags & FILE_MAP_STORES, &origin));
     return mirror_map(badge_opener(r->badge), in, origin, false, out);
 }
 

@@ -1,5 +1,7 @@
 #include "server/requests/binds.h"
 
+#include <abi/net_mounts.h>
+
 bool binds_are_used;
 
 uint32_t bind_of(const struct request *r, handle_t start, const char *path)
@@ -66,8 +68,9 @@ static err_t require_program(struct opener *o)
 err_t bind_open(const struct request *r, handle_t start, const struct caller *caller, const char *path, uint32_t flags,
                 uint32_t mode, struct opener *o)
 {
-    const uint32_t bind = (flags & OPEN_BIND_BITS) | (caller->start == VFS_ROOT ? 0 : bind_of(r, start, path));
-    flags &= ~OPEN_BIND_BITS;
+    const uint32_t kept = OPEN_BIND_BITS | OPEN_TASK_OUTPUT;
+    const uint32_t bind = (flags & kept) | (caller->start == VFS_ROOT ? 0 : bind_of(r, start, path));
+    flags &= ~kept;
     TRY(badge_require_room(caller->user));
     TRY(bind & OPEN_BIND_READ_ONLY ? open_read_only(r, caller, path, flags, o)
                                    : opener_open(&the_fs, caller, path, flags, mode, request_fence(r), o));

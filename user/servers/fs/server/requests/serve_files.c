@@ -8,6 +8,8 @@
 #include "server/requests/binds.h"
 #include "server/requests/lockers.h"
 
+#include <abi/net_mounts.h>
+
 #define OPEN_FILES_MIN    4096u
 #define BYTES_FOR_A_FILE  (48u << 10) /* of the server's memory, which is 30 % of the node's */
 #define FILES_IN_A_BUCKET 16u
@@ -69,10 +71,10 @@ static struct opener *opener_of(const struct request *r)
     return badge_opener(r->badge);
 }
 
-err_t request_origin(const struct request *r, struct origin *origin)
+err_t request_origin(const struct request *r, bool changes, struct origin *origin)
 {
     *origin = (struct origin){.fence = request_fence(r)};
-    TRY(request_writer(r, &origin->writer));
+    TRY(request_writer(r, changes && !(opener_of(r)->flags & OPEN_TASK_OUTPUT), &origin->writer));
     origin->writer.undone_token = opener_of(r)->undone_token;
     return E_OK;
 }
@@ -192,7 +194,7 @@ static err_t write_slice(struct request *r, uint64_t offset, struct slice data)
 {
     struct opener *o = opener_of(r);
     struct origin origin;
-    TRY(request_origin(r, &origin));
+    TRY(request_origin(r, true, &origin));
     return events_after(opener_write(o, offset, data, origin), o, data.bytes ? IN_MODIFY : 0);
 }
 
@@ -271,7 +273,7 @@ static err_t on_seek(struct request *r, const struct file_seek_in *in, struct fi
 static err_t on_truncate(struct request *r, const struct file_truncate_in *in, struct file_truncate_out *out)
 {
     struct origin origin;
-    TRY(request_origin(r, &origin));
+    TRY(request_origin(r, true, &origin));
     return events_after(opener_truncate(opener_of(r), in->bytes, origin), opener_of(r), IN_MODIFY);
 }
 
@@ -279,7 +281,7 @@ static err_t on_allocate(struct request *r, const struct file_allocate_in *in, s
 {
     struct vfs_allocation a = {in->action, in->offset, in->offset + in->bytes};
     struct origin origin;
-    TRY(request_origin(r, &origin));
+    TRY(request_origin(r, true, &origin));
     TRY(opener_allocate(opener_of(r), &a, origin));
     out->done = a.offset - in->offset;
     return events_after(E_OK, opener_of(r), in->action == ALLOCATE_CHECK ? 0 : IN_MODIFY);
@@ -291,7 +293,7 @@ static err_t on_xattr(struct request *r, const struct file_xattr_in *in, struct 
     if (vfs_xattr_changes(in->action) && opener_of(r)->flags & OPEN_BIND_READ_ONLY)
         return E_READ_ONLY;
     struct origin origin;
-    TRY(request_origin(r, &origin));
+    TRY(request_origin(r, vfs_xattr_changes(in->action), &origin));
     TRY(opener_xattr(opener_of(r), &call, origin.writer));
     if (vfs_xattr_changes(in->action))
         events_report_use(opener_of(r)->file, IN_ATTRIB);
@@ -361,7 +363,7 @@ static err_t on_change(struct request *r, const struct file_change_in *in, struc
     if (opener_of(r)->flags & OPEN_BIND_READ_ONLY)
         return E_READ_ONLY;
     struct origin origin;
-    TRY(request_origin(r, &origin));
+    TRY(request_origin(r, true, &origin));
     return opener_change(opener_of(r), in->which, &VFS_VALUES_OF(in), origin.writer, vfs_ids_of(r));
 }
 

@@ -114,7 +114,7 @@ err_t serve_lock(struct request *r, const struct file_lock_in *in, struct file_l
 {
     struct range_lock lock = make_lock(in->type, in->owner, in->first, in->last);
     struct writer writer;
-    TRY(request_writer(r, &writer));
+    TRY(request_writer(r, lock.type == FILE_LOCK_EXCLUSIVE, &writer));
     const uint64_t task = writer.task;
     struct opener *o = badge_opener(r->badge);
     if (lock.type == FILE_LOCK_EXCLUSIVE && in->owner != FS_LOCK_MAPPING && !o->file->inode.value->snapshot)
@@ -135,7 +135,7 @@ err_t serve_lock_test(struct request *r, const struct file_lock_test_in *in, str
 {
     const struct range_lock wanted = make_lock(in->type, in->owner, in->first, in->last);
     struct writer writer;
-    TRY(request_writer(r, &writer));
+    TRY(request_writer(r, false, &writer));
     const uint64_t task = writer.task;
     struct opener *o = badge_opener(r->badge);
     struct range_lock lock = wanted;

@@ -6,6 +6,8 @@
 #include "server/name_space.h"
 #include "server/requests/binds.h"
 
+#include <abi/net_mounts.h>
+
 #define BYTES_PER_FILE 512u /* roughly what an empty file takes in the index */
 
 /* Sets *start and *text to the directory and the path in it. */
@@ -37,7 +39,12 @@ static err_t writer_of(const struct request *r, handle_t directory, const char *
                        struct caller *caller)
 {
     TRY(reader_of(r, directory, path, follows, caller));
-    return request_writer(r, &caller->writer);
+    return request_writer(r, true, &caller->writer);
+}
+
+static bool open_counts_as_change(uint32_t flags)
+{
+    return flags & (OPEN_CREATE | OPEN_TRUNCATE | OPEN_UNNAMED) && !(flags & OPEN_TASK_OUTPUT);
 }
 
 err_t request_look_up_at(const struct request *r, handle_t directory, const char *path, bool follows,
@@ -67,7 +74,8 @@ err_t request_open(struct request *r, const struct directory_open_at_in *in, str
     const char *path = in->path;
     struct caller caller;
     struct opener opener;
-    TRY(writer_of(r, in->directory, &path, in->follow, &caller));
+    TRY(reader_of(r, in->directory, &path, in->follow, &caller));
+    TRY(request_writer(r, open_counts_as_change(in->flags), &caller.writer));
     if (found) {
         caller.start = found;
         path = "";
@@ -99,7 +107,7 @@ static err_t on_reopen(struct request *r, const struct directory_reopen_in *in, 
         return E_NOT_SUPPORTED;
     struct caller caller = caller_of(r);
     caller.start = file->id;
-    TRY(request_writer(r, &caller.writer));
+    TRY(request_writer(r, open_counts_as_change(in->flags), &caller.writer));
     TRY(bind_open(r, in->opened, &caller, "", in->flags, 0, &opener));
     out->kind = FILE_REGULAR;
     out->bytes = file_size(opener.file, &opener.file->inode);
@@ -123,7 +131,7 @@ err_t directory_handle(struct request *r, uint64_t id, handle_t *handle_out)
 {
     struct caller caller = {.user = badge_user(r->badge), .start = id};
     struct opener opener;
-    TRY(request_writer(r, &caller.writer));
+    TRY(request_writer(r, false, &caller.writer));
     TRY(opener_open(&the_fs, &caller, "", OPEN_NAME_ONLY, 0, request_fence(r), &opener));
     return badge_create(&opener, handle_out);
 }
@@ -217,7 +225,7 @@ static err_t on_link_file(struct request *r, const struct directory_link_file_in
     const char *to = in->path;
     const uint64_t badge = vfs_badge_of(r, in->file);
     struct caller caller = caller_of(r);
-    TRY(request_writer(r, &caller.writer));
+    TRY(request_writer(r, true, &caller.writer));
     TRY(bind_check_change(r, in->directory, to, false, E_EXISTS, E_READ_ONLY));
     if (bind_of(r, in->file, "") & OPEN_BIND_READ_ONLY)
         return E_CROSS_DEVICE;

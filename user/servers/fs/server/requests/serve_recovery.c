@@ -102,6 +102,18 @@ static err_t on_seal(struct request *r, const struct recovery_seal_in *in, struc
     return journal_seal(&the_fs, in->inode);
 }
 
+static err_t on_begin(struct request *r, const struct recovery_begin_in *in, struct recovery_begin_out *out)
+{
+    TRY(admit(in->authority));
+    return journal_begin(&the_fs, (struct writer){in->task, in->journal, 0}, in->attempt);
+}
+
+static err_t on_abandon(struct request *r, const struct recovery_abandon_in *in, struct recovery_abandon_out *out)
+{
+    TRY(admit(in->authority));
+    return journal_abandon_for(&the_fs, (struct writer){in->task, in->journal, 0}, NULL);
+}
+
 static err_t on_has_link(struct request *r, const struct recovery_has_link_in *in, struct recovery_has_link_out *out)
 {
     TRY(admit(in->authority));
@@ -305,6 +317,8 @@ const struct recovery_server recovery_handlers = {.volume = on_volume,
                                                   .move = on_move,
                                                   .open = on_open,
                                                   .seal = on_seal,
+                                                  .begin = on_begin,
+                                                  .abandon = on_abandon,
                                                   .commit = on_commit,
                                                   .save = on_save,
                                                   .save_lock = on_save_lock,

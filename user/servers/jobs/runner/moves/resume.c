@@ -85,19 +85,9 @@ static uint64_t first_journal(const struct task *task)
 static err_t set_mark(struct task *task, uint64_t journal)
 {
     struct task_mark mark = {.task = task_id(task), .journal = journal};
-    handle_t budget;
     if (journal && task_is_member(task))
         mark.journal |= JOURNAL_OF_JOB;
-    err_t err = capture_load(task->process.control, DEADLINE_NEVER, SAVED_TASK, 0, "", 0, authority(), HANDLE_NONE,
-                             NULL, &budget);
-    if (err)
-        return err;
-    err = os_capture(authority(), OP_CAPTURE_MARK, budget, (uint64_t)&mark, true, 0).err;
-    if (!err && journal)
-        err = witness_add(task, budget);
-    if (err || !journal)
-        os_handle_close(budget);
-    return err;
+    return task_set_mark(task, task->process.control, mark);
 }
 
 /* The task gets its mark before its first instruction. */
@@ -231,16 +221,10 @@ static int continue_log(struct task *task, uint64_t number, char reason[MOVE_REA
 /* Returns 0 or MOVER_FAILED. */
 static int prepare_to_go_back(struct task *task, const char *item, bool is_exact, char reason[MOVE_REASON_MAX + 1])
 {
-    err_t err = E_OK;
-    if (!is_exact && keeps_journals(task))
-        err = fence_lost_attempt();
-    if (err) {
-        snprintf(reason, MOVE_REASON_MAX + 1, "cannot keep its old node from writing to " STORE_MOUNT ": %s",
-                 os_error_text(err));
+    if (!is_exact && keeps_journals(task) && fence_for_undo(reason))
         return MOVER_FAILED;
-    }
     movable_remove_files(task);
-    err = prepare(task, item);
+    const err_t err = prepare(task, item);
     if (err)
         snprintf(reason, MOVE_REASON_MAX + 1, "cannot prepare its process: %s", os_error_text(err));
     return err ? MOVER_FAILED : 0;

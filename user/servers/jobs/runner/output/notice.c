@@ -4,7 +4,6 @@
 
 #include <abi/share.h>
 #include <idl/control.h>
-#include <jobs/ending.h>
 
 #define WRITE_MS 10000u
 
@@ -44,9 +43,8 @@ void notice_write(const struct task *task, const char *item)
     const char *cause = cause_of(task);
     struct spawned process;
     struct spawn_end end;
-    if ((!cause && !ending_needs_words(task->end.cause, task->end.code)) || !task_is_slurms(task) ||
-        task_only_holds(task) || may_go_back(task) || !sched_item_next(&task->job->spec, SCHED_STDOUT, NULL) ||
-        notice_launch(task, item, cause, &process))
+    if ((!cause && !end_needs_notice(task)) || !task_is_slurms(task) || task_only_holds(task) || may_go_back(task) ||
+        !sched_item_next(&task->job->spec, SCHED_STDOUT, NULL) || notice_launch(task, item, cause, &process))
         return;
     (void)control_wait(process.control, os_deadline_ms(WRITE_MS), &end.cause, &end.code, &end.detail);
     os_handle_close(process.control);

@@ -62,6 +62,8 @@ static const char **add_options(const char **at, const struct task *task, bool i
     at = add_flag(at, "--not-emptied", task->lacks_output);
     at = add_flag(at, "--own-output", goes_back(task, SCHED_STDOUT));
     at = add_flag(at, "--own-error", goes_back(task, SCHED_STDERR));
+    at = add_flag(at, "--watched", task_is_watched(task));
+    at = add_flag(at, "--undone", task_owes_undo(task));
     at = add_flag(at, "--await-nodes", spec->allocation);
     return add_flag(at, "--slurm", sched_spec_note(spec, SCHED_NOTE_SLURM));
 }

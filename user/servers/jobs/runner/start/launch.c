@@ -7,7 +7,6 @@
 #include <base/try.h>
 #include <idl/control.h>
 #include <images/start.h>
-#include <jobs/ending.h>
 #include <jobs/sink.h>
 #include <os/account.h>
 #include <os/account_site.h>
@@ -120,7 +119,7 @@ enum purpose { FOR_TASK, FOR_CHECK, FOR_LOGGED_CHECK, FOR_NOTICE, FOR_EMPTYING, 
 /* For task-start, which removes it or starts no command. */
 static void add_end(struct words *w, const struct task *task, enum purpose purpose)
 {
-    if (purpose == FOR_NOTICE && ending_needs_words(task->end.cause, task->end.code))
+    if (purpose == FOR_NOTICE && end_needs_notice(task))
         add(w, "SHOAL_END=%u %u %llu", task->end.cause, task->end.code, (unsigned long long)task->usage.peak_bytes);
     else if (purpose == FOR_TASK && task->row.cause == EXIT_NODE_LOST && task_is_slurms(task) &&
              !task->job->spec.checkpoint_ms)
@@ -188,8 +187,17 @@ static err_t spawn_alone(struct spawn *s, const struct task *task, struct spawne
     return err;
 }
 
+static err_t start_with_role(struct spawned *process, const struct role *role, uint64_t deadline)
+{
+    const err_t err =
+        control_start_with(process->control, deadline, STARTUP_STDIN, STARTUP_EXTRA, role->null, runner.registration);
+    if (err && !os_endpoint_is_alive(process->control) && os_spawn_find_again(process, deadline) == E_OK)
+        return E_OK; /* the process server has ended between the start and its answer */
+    return err;
+}
+
 /* Takes two calls. A message holds four handles, so the second call brings the other two. */
-static err_t spawn_task_once(struct spawn s, const struct task *task, struct spawned *process_out)
+static err_t spawn_task_once(struct spawn s, struct task *task, struct spawned *process_out)
 {
     struct role role;
     struct spawned process;
@@ -199,10 +207,10 @@ static err_t spawn_task_once(struct spawn s, const struct task *task, struct spa
     s.held = true;
     err_t err = os_spawn(&s, &process);
     if (!err) {
-        err = control_start_with(process.control, s.deadline, STARTUP_STDIN, STARTUP_EXTRA, role.null,
-                                 runner.registration);
-        if (err && !os_endpoint_is_alive(process.control) && os_spawn_find_again(&process, s.deadline) == E_OK)
-            err = E_OK; /* the process server has ended between the start and its answer */
+        if (task_is_watched(task))
+            err = watched_begin(task, process.control);
+        if (!err)
+            err = start_with_role(&process, &role, s.deadline);
         if (err)
             os_handle_close(process.control);
         else
@@ -213,7 +221,7 @@ static err_t spawn_task_once(struct spawn s, const struct task *task, struct spa
 }
 
 /* After an error the task has not run, so the successor of a process server that has ended can be asked. */
-static err_t spawn_task(struct spawn s, const struct task *task, struct spawned *process_out)
+static err_t spawn_task(struct spawn s, struct task *task, struct spawned *process_out)
 {
     for (;;) {
         handle_t server;
@@ -229,8 +237,8 @@ static err_t spawn_task(struct spawn s, const struct task *task, struct spawned 
 static err_t spawn_in_role(struct spawn *s, const struct task *task, struct spawned *process_out)
 {
     s->handles[STARTUP_CLUSTER] = task->job->cluster;
-    if (s->task && !s->held)
-        return spawn_task(*s, task, process_out);
+    if (s->task && !s->held) /* only task_launch() starts that, and its task is no constant */
+        return spawn_task(*s, (struct task *)task, process_out);
     return spawn_alone(s, task, process_out);
 }
 
@@ -279,7 +287,7 @@ static err_t launch(const struct task *task, const char *item, enum purpose purp
                       .directory = task_directory(task),
                       .contained = true,
                       .task = is_task,
-                      .held = is_task && job->spec.movable,
+                      .held = is_task && (job->spec.movable || task_owes_undo(task)),
                       .cpu_millis = is_task ? job->spec.millicores : 0,
                       .memory_bytes = is_task ? job->spec.memory_bytes : 0,
                       .deadline = os_deadline_ms(START_MS)};

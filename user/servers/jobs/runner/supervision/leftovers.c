@@ -51,6 +51,17 @@ bool has_met_disk_error(const struct task *task)
     return identify(task, &which) && call(SAVED_DISK_ERRORS, &which);
 }
 
+/* The files of a task with a view go to /tmp when it ends. */
+bool has_left_changes(const struct task *task)
+{
+    struct saved_end which = {0};
+    uint64_t answer = 0;
+    return identify(task, &which) &&
+           !capture_load(node_names(), DEADLINE_NEVER, SAVED_CHANGES, task->view[0] != 0, &which, sizeof which,
+                         os_startup_handle(STARTUP_SYSTEM), HANDLE_NONE, &answer, NULL) &&
+           answer;
+}
+
 void leftovers_of(const struct task *task)
 {
     const bool has_succeeded = task->end.cause == EXIT_EXITED && !task->end.code;

@@ -6,6 +6,7 @@
 struct task;
 
 /* Once its end is known, and before its process's handle is closed. */
+bool has_left_changes(const struct task *task); /* in /tmp */
 void leftovers_of(const struct task *task);
 /* They were killed when this server ended. */
 void leftovers_of_earlier_tasks(void);
