@@ -60,6 +60,9 @@ op health_page 11 "DISK_PAGE_BYTES of the disk's own health data, padded with ze
   lend out data
   fail E_IO, E_NOT_SUPPORTED
 
-op revoke 12 "Every range of this disk that `open` has made fails from now on. A flush of a later range waits for their writes"
+op revoke 12 "Every range of this disk that `open` has made fails from now on, and its writes that wait are dropped. A flush of a later range waits for those in flight"
   in  u32 unit
   fail E_NOT_FOUND, E_ACCESS, E_NO_ENTRY
+
+op settled 13 "E_BUSY: the controller still has a write of a revoked range or a removed disk, which may yet reach the medium"
+  fail E_BUSY, E_ACCESS

@@ -3,6 +3,7 @@
 
 #include <abi/hardware.h>
 #include <base/compare.h>
+#include <base/try.h>
 #include <driver/block.h>
 #include <idl/block.h>
 #include <os/syscall.h>
@@ -29,7 +30,7 @@ struct block_request {
     const struct block_hardware *unit;
     struct range *range;
     uint64_t covers; /* of a flush: range->written when it began */
-    bool is_removed; /* its disk */
+    bool is_removed; /* its disk, or it is a write of a revoked range */
 };
 
 struct disk {
@@ -330,12 +331,32 @@ static err_t handle_open(struct request *r, const struct block_open_in *in, stru
     return err;
 }
 
+static void revoke_write(struct block_request *request, const struct block_hardware *unit)
+{
+    request->is_removed |= request->unit == unit && request->range != disk.ranges && changes_sectors(request->kind);
+}
+
 static err_t handle_revoke(struct request *r, const struct block_revoke_in *in, struct block_revoke_out *out)
 {
-    const err_t err = check_unit(r, in->unit);
-    for (struct range *range = disk.ranges + 1; err == E_OK && range < disk.ranges + RANGES_MAX; range++)
-        range->is_removed |= range->is_open && range->unit == &disk.hardware[in->unit];
-    return err;
+    TRY(check_unit(r, in->unit));
+    const struct block_hardware *unit = &disk.hardware[in->unit];
+    for (struct range *range = disk.ranges + 1; range < disk.ranges + RANGES_MAX; range++)
+        range->is_removed |= range->is_open && range->unit == unit;
+    for (uint32_t n = 0; n < disk.slot_count; n++)
+        revoke_write(&disk.slots[n].request, unit);
+    for (uint32_t i = 0; i < disk.waiting_count; i++)
+        revoke_write(&disk.waiting[i], unit);
+    return E_OK;
+}
+
+static err_t handle_settled(struct request *r, const struct block_settled_in *in, struct block_settled_out *out)
+{
+    if (r->badge != 0)
+        return E_ACCESS;
+    for (uint32_t n = 0; n < disk.slot_count; n++)
+        if (disk.slots[n].busy && disk.slots[n].request.is_removed && changes_sectors(disk.slots[n].request.kind))
+            return E_BUSY;
+    return E_OK;
 }
 
 static void range_closed(void *context, uint64_t badge)
@@ -534,6 +555,7 @@ err_t block_run_units(struct driver *driver, const struct block_hardware *units,
                                                  .describe = handle_describe,
                                                  .open = handle_open,
                                                  .revoke = handle_revoke,
+                                                 .settled = handle_settled,
                                                  .transfer = handle_transfer,
                                                  .recovery = handle_recovery,
                                                  .discard = handle_discard,

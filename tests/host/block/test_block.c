@@ -692,6 +692,25 @@ static void test_a_revoked_range_writes_nothing_after_a_later_flush(void)
     caller_badge = 0;
 }
 
+static void test_a_revoked_write_is_settled_only_at_its_end(void)
+{
+    static struct request r;
+    struct block_open_out old;
+    CHECK_EQUAL(handlers->open(&r, &(struct block_open_in){.unit = 1, .sectors = 1000}, &old), E_OK);
+    caller_badge = old.range;
+    const handle_t in_flight = ask(BLOCK_OP_WRITE, 5, 512);
+    (void)ask(BLOCK_OP_FLUSH, 0, 0);
+    const handle_t waiting = ask(BLOCK_OP_WRITE, 6, 512);
+    CHECK_EQUAL(handlers->settled(&r, NULL, NULL), E_OK);
+    CHECK_EQUAL(handlers->revoke(&r, &(struct block_revoke_in){1}, NULL), E_OK);
+    CHECK_EQUAL(handlers->settled(&r, NULL, NULL), E_BUSY);
+    end_slot(slot_of(BLOCK_WRITE, 5), E_OK);
+    CHECK_EQUAL(handlers->settled(&r, NULL, NULL), E_OK);
+    CHECK(under_way(BLOCK_WRITE) == 0 && answers[in_flight] == E_IO && answers[waiting] == E_IO);
+    end_slot(slot_of(BLOCK_FLUSH, 0), E_OK);
+    caller_badge = 0;
+}
+
 static void test_a_lost_device_fails_everything(void)
 {
     handle_t write = ask(BLOCK_OP_WRITE, 1, 512), flush = ask(BLOCK_OP_FLUSH, 0, 0), read = ask(BLOCK_OP_READ, 2, 512);
@@ -726,6 +745,7 @@ int main(void)
     RUN(test_a_stalled_disk_does_not_hold_up_another);
     RUN(test_nothing_meant_for_a_removed_disk_reaches_its_replacement);
     RUN(test_a_revoked_range_writes_nothing_after_a_later_flush);
+    RUN(test_a_revoked_write_is_settled_only_at_its_end);
     RUN(test_a_lost_device_fails_everything);
     return 0;
 }

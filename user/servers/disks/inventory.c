@@ -50,12 +50,17 @@ static struct disk *entry_for(const struct disk *found)
     return inventory.count < DISKS_MAX ? &inventory.disks[inventory.count++] : NULL;
 }
 
-static bool is_current(const struct volume *v)
+/* E_GONE: its driver has ended. E_IO: its range was revoked, or the disk removed. */
+static err_t check_endpoint(const struct medium *m)
 {
     uint64_t sectors;
     uint32_t read_only;
-    return v->content != DISK_UNREADABLE &&
-           block_info(v->medium.block, os_deadline_ms(DRIVER_WAIT_MS), &sectors, &read_only, NULL) == E_OK;
+    return block_info(m->block, os_deadline_ms(DRIVER_WAIT_MS), &sectors, &read_only, NULL);
+}
+
+static bool is_current(const struct volume *v)
+{
+    return v->content != DISK_UNREADABLE && check_endpoint(&v->medium) == E_OK;
 }
 
 /* A restarted driver may number its disks differently, so the one that was probed must still run afterwards. */
@@ -105,12 +110,14 @@ void inventory_await(struct disk *disk)
     volume_probe(&disk->volume);
 }
 
-static err_t record(const struct disk *found)
+static err_t record(handle_t driver, const struct disk *found)
 {
     struct disk *disk = entry_for(found);
     if (!disk)
         return E_FULL;
     const bool is_same = strcmp(disk->serial, found->serial) == 0;
+    if (!is_same && disk->leads) /* only its entry tells another path whom to fence */
+        TRY(block_settled(driver, os_deadline_ms(DRIVER_WAIT_MS)));
     const uint32_t stalls = is_same ? disk->stalls : 0;
     const bool is_due = stalls ? os_clock(CLOCK_ID_MONOTONIC_NS) >= disk->probe_after : !is_current(&disk->volume);
     if (is_due) {
@@ -121,6 +128,7 @@ static err_t record(const struct disk *found)
         if (is_same) {
             renewed.stalls = stalls;
             renewed.first_path = disk->first_path;
+            renewed.leads = disk->leads;
             memcpy(renewed.guid, disk->guid, GUID_BYTES);
         }
         *disk = renewed;
@@ -144,7 +152,7 @@ static err_t read_unit(handle_t driver, struct disk *found)
     m->bytes = sectors * BLOCK_SECTOR;
     if (m->sector_bytes < BLOCK_SECTOR || SECTOR_MAX % m->sector_bytes != 0)
         return E_BAD_MESSAGE;
-    return record(found);
+    return record(driver, found);
 }
 
 static err_t read_driver(struct disk *found)
@@ -189,22 +197,51 @@ void inventory_refresh(void)
     postpone_probes();
 }
 
-err_t inventory_revoke(struct disk *disk)
+/* Opens the disk again through the same handle, since a restarted driver may number its disks differently. */
+static err_t revoke_ranges(handle_t driver, struct disk *disk)
 {
     struct medium *m = &disk->volume.medium;
+    TRY(block_revoke(driver, os_deadline_ms(DRIVER_WAIT_MS), disk->unit));
+    if (m->block)
+        os_handle_close(m->block);
+    m->block = HANDLE_NONE;
+    return block_open(driver, os_deadline_ms(DRIVER_WAIT_MS), disk->unit, 0, m->bytes / BLOCK_SECTOR, &m->block);
+}
+
+static err_t fence_at(handle_t driver, struct disk *disk)
+{
+    const struct medium *m = &disk->volume.medium;
+    const err_t state = disk->present || !m->block ? E_IO : check_endpoint(m);
+    if (disk->present || state == E_OK)
+        TRY(revoke_ranges(driver, disk));
+    else if (state != E_IO && state != E_GONE)
+        return state;
+    return block_settled(driver, os_deadline_ms(DRIVER_WAIT_MS));
+}
+
+/* The kernel stops the device of a driver that has ended. */
+err_t inventory_fence(struct disk *disk)
+{
+    const struct medium *m = &disk->volume.medium;
+    handle_t driver;
+    err_t err = os_lookup(disk->driver, os_deadline_ms(PROBE_MS), &driver);
+    if (err != E_OK) {
+        const bool has_ended = m->block ? check_endpoint(m) == E_GONE : err == E_NOT_FOUND;
+        return has_ended ? E_OK : err;
+    }
+    err = fence_at(driver, disk);
+    os_handle_close(driver);
+    return err;
+}
+
+err_t inventory_revoke(struct disk *disk)
+{
     handle_t driver;
     TRY(await_driver(disk->driver, &driver));
-    err_t err = E_GONE;
-    if (is_current(&disk->volume))
-        err = block_revoke(driver, os_deadline_ms(DRIVER_WAIT_MS), disk->unit);
-    if (err == E_OK) { /* through the same handle, since a restarted driver may number its disks differently */
-        os_handle_close(m->block);
-        m->block = HANDLE_NONE;
-        err = block_open(driver, os_deadline_ms(DRIVER_WAIT_MS), disk->unit, 0, m->bytes / BLOCK_SECTOR, &m->block);
-    }
+    const err_t err = is_current(&disk->volume) ? revoke_ranges(driver, disk) : E_GONE;
     os_handle_close(driver);
     TRY(err);
-    (void)medium_flush(m); /* a disk whose cache fails must still lose its keys */
+    (void)medium_flush(&disk->volume.medium); /* a disk whose cache fails must still lose its keys */
     volume_probe(&disk->volume);
     disk->retry_keys_at = 0;
     return E_OK;

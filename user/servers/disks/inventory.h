@@ -12,6 +12,7 @@ struct disk {
     uint8_t guid[GUID_BYTES]; /* from the last time that the disk could be read; zeros: it had no Shoal partition */
     uint32_t unit, read_only;
     bool present;
+    bool leads;      /* it is the first path, and the others have been fenced */
     uint32_t stalls; /* probes in a row that got no answer */
     uint64_t probe_after;
     uint64_t retry_keys_at; /* for partitions that did not open, or could not be updated */
@@ -41,6 +42,9 @@ void inventory_await(struct disk *disk);
 
 /* Ends all access that the disk's users have, and returns once their writes have ended. The disk is probed anew. */
 err_t inventory_revoke(struct disk *disk);
+
+/* Ends all access through this path, which may be gone. E_OK: none of its writes can reach the disk any more. */
+err_t inventory_fence(struct disk *disk);
 
 /* A block endpoint confined to a part of the disk. */
 err_t inventory_open(const struct disk *disk, struct extent extent, handle_t *block_out);

@@ -5,8 +5,11 @@
  * 2. Only the first path is used. What another path has read is outdated by any change of the disk, and work that
  *    followed from it, such as a wipe, would destroy what was written since.
  * 3. If the first path is gone, unreadable or read-only, another one reads the disk anew and takes its place for good.
+ * 4. Before a path is used, all others are *fenced*: their users lose access, and their writes in flight end. Until
+ *    then the disk counts as unreadable. That holds for the first path too, since an earlier server may have handed
+ *    out another.
  */
 #pragma once
 
-/* After a refresh of the inventory: sets `first_path` and `guid` of each disk. */
+/* After a refresh of the inventory: sets `first_path`, `leads` and `guid` of each disk. */
 void paths_update(void);
