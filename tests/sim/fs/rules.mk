@@ -37,7 +37,8 @@ SIM_TESTS += $(FS_SIM),--seeds,93 $(FS_FIXTURES:%=$(FS_SIM),--fixture,%) $(FS_SI
 FS_ENCRYPTED := faults mixed snapshot-cut discards scratch
 SIM_TESTS += $(foreach name,$(FS_ENCRYPTED),$(FS_SIM),--encrypt,--scenario,$(name),--seeds,2)
 LONG_TESTS_simulators += $(foreach name,$(FS_ENCRYPTED),$(FS_SIM),--encrypt,--scenario,$(name),--seed,3,--seeds,60)
-SIM_TESTS += $(FS_SIM),--scenario,shared-flocks,--seeds,2 $(FS_SIM),--scenario,retries
+SIM_TESTS += $(FS_SIM),--scenario,shared-flocks,--seeds,2 $(FS_SIM),--scenario,retries $(FS_SIM),--scenario,accepted-writes,--seeds,2
+LONG_TESTS_simulators += $(FS_SIM),--scenario,accepted-writes,--seed,3,--seeds,30
 SIM_TESTS += $(FS_SIM),--scenario,lending,--seeds,8 $(FS_SANITIZED),--scenario,lending $(FS_SIM),--lend,--scenario,mixed,--seeds,10 \
   $(FS_SIM),--lend,--nodes,3,--seeds,10
 LONG_TESTS_simulators += $(FS_SIM),--lend,--seed,90,--seeds,60 $(FS_SIM),--lend,--scenario,mixed,--seeds,200 $(FS_SIM),--lend,--nodes,3,--seeds,200

@@ -249,6 +249,7 @@ void scenario_snapshot_cut(void);
 void scenario_snapshot_space(void);
 void scenario_shortage(void);
 void scenario_reserve(void);
+void scenario_accepted_writes(void);
 void scenario_quotas(void);
 void scenario_quota_features(void);
 void scenario_group_quota(void);

@@ -75,20 +75,69 @@ void scenario_space(void)
     EXPECT(used_percent() <= 1);
 }
 
-/* A writer that never syncs loses only its last batch. */
+/* Returns the bytes that were accepted. */
+static uint64_t write_until_full(struct opener *o, struct slice data)
+{
+    for (uint64_t accepted = 0;; accepted += data.bytes) {
+        const err_t err = opener_write(o, FILE_OFFSET_OWN, data, NO_ORIGIN);
+        if (err) {
+            EXPECT_ERROR(err, E_FULL);
+            return accepted;
+        }
+    }
+}
+
+static void close_with_bytes(struct opener *o, const char *path, uint64_t bytes)
+{
+    struct file_attributes attributes;
+    (void)opener_close(o);
+    OK(path_describe(on(1), path, &attributes));
+    if (attributes.bytes < bytes)
+        fail("%s has %lu of the %lu bytes that were accepted", path, attributes.bytes, bytes);
+}
+
+/* An admin fills /data. One node has writes in its buffer then, and another has not written since there was room. */
+void scenario_accepted_writes(void)
+{
+    static const size_t sizes[] = {5000, 30000, CHUNK_BYTES};
+    struct opener filler, buffered, idle;
+    const uint32_t flags = OPEN_WRITE | OPEN_CREATE | (below(2) ? OPEN_APPEND : 0);
+    const struct slice piece = pattern(1, sizes[below(3)]), record = pattern(2, 60000);
+    start_cluster(3, DISK_BYTES << below(3), false);
+    OK(opener_open(on(1), "filler", flags, 0644, NO_FENCE, &filler));
+    OK(opener_open(on(2), "buffered", flags, 0644, NO_FENCE, &buffered));
+    OK(opener_open(on(3), "idle", flags, 0644, NO_FENCE, &idle));
+    uint64_t filled = 0, kept = 0;
+    for (const uint64_t most = free_bytes() / 100 * 70; filled < most; filled += piece.bytes)
+        OK(opener_write(&filler, FILE_OFFSET_OWN, piece, NO_ORIGIN));
+    for (; kept < 4 * record.bytes; kept += record.bytes)
+        OK(opener_write(&buffered, FILE_OFFSET_OWN, record, NO_ORIGIN));
+    filled += write_until_full(&filler, piece);
+    const uint64_t late = write_until_full(&idle, record);
+    OK(opener_sync(&buffered));
+    close_with_bytes(&filler, "filler", filled);
+    close_with_bytes(&buffered, "buffered", kept);
+    close_with_bytes(&idle, "idle", late);
+
+    OK(path_remove(on(1), "filler", false));
+    pause_for(10 * NS_PER_S);
+    OK(opener_open(on(3), "idle", flags, 0644, NO_FENCE, &idle));
+    OK(opener_write(&idle, FILE_OFFSET_OWN, record, NO_ORIGIN));
+    EXPECT(idle.file->commit_at); /* it is buffered again */
+    OK(opener_close(&idle));
+}
+
+/* A writer that never syncs keeps every write that has succeeded. */
 static void fill_with_one_file(uint64_t disk_bytes)
 {
     struct opener o;
     struct file_attributes attributes;
-    err_t err = E_OK;
     OK(opener_open(on(1), "large", OPEN_WRITE | OPEN_CREATE, 0644, NO_FENCE, &o));
     const uint64_t promised = free_bytes();
-    while (!err)
-        err = opener_write(&o, FILE_OFFSET_OWN, pattern(1, CHUNK_BYTES), NO_ORIGIN);
-    EXPECT_ERROR(err, E_FULL);
-    (void)opener_close(&o);
+    const uint64_t accepted = write_until_full(&o, pattern(1, CHUNK_BYTES));
+    EXPECT_ERROR(opener_close(&o), E_FULL);
     OK(path_describe(on(1), "large", &attributes));
-    EXPECT(attributes.bytes + disk_bytes / 16 >= promised);
+    EXPECT(attributes.bytes == accepted && accepted + disk_bytes / 16 >= promised);
     OK(path_remove(on(1), "large", false));
     expect_no_garbage(on(1), 0);
 }

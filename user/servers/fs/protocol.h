@@ -31,7 +31,7 @@ enum rpc_op {
                       * `epoch`: enum sweep_kind, which says more */
     RPC_REPORT = 4, /* the caller's roster -> struct report, what `epoch` names as an enum report_trailer. It is for the
                      * named store, or else for the drive `object` */
-    RPC_LOW_SPACE = 5, /* not answered. `object`: enum space_warning */
+    RPC_LOW_SPACE = 5, /* `object`: enum space_warning */
     RPC_RECALL = 6,    /* a serial; not answered. It ends the read lease on `object`; see quorum/read_leases.c */
     RPC_RELEASE = 7,   /* not answered. `object`: the serial of a recall that was served */
     RPC_RECALL_KEPT_STATES =
@@ -79,6 +79,8 @@ enum space_warning {
     SPACE_IS_LOW,    /* see files/accounts/reserve.c */
     SPACE_IS_CROWDED /* see files/accounts/space_share.c */
 };
+
+#define SPACE_IS_EXHAUSTED 1u /* as the `epoch` of SPACE_IS_LOW; see files/accounts/buffering.c */
 
 enum open_query {
     QUERY_OPEN = 0,

@@ -95,7 +95,7 @@ struct file {
     struct reservation reservation;
     struct allocation allocation;
     struct origin origin;    /* of the uncommitted writes */
-    bool can_withdraw;       /* they are only the write of the call in progress, which repeats it after TERM_ENDED */
+    bool can_withdraw;       /* they are only the write of the call in progress, which handles TERM_ENDED and E_FULL */
     struct outcome *outcome; /* of them; NULL if there are none */
     struct uploads uploads;
     bool uploaded;
@@ -128,6 +128,8 @@ struct file {
     uint32_t retirements;
 };
 
+#define BATCH_BYTES_MAX (2u << 20) /* a node may always buffer this much */
+
 /* A file is *active* while it has buffered writes, a reservation, a shared mapping or unpublished locks. Routine work
  * visits only those, so its cost does not grow with the number of open files. */
 struct files {
@@ -135,6 +137,7 @@ struct files {
     struct list active; /* it may still have some that are no longer active */
     size_t buffered_bytes, buffered_bytes_max;
     uint64_t batch_bytes_max; /* with the chunks that have left; see write_back.c */
+    bool exceeds_reserve;     /* what the servers may always buffer and upload */
     uint64_t pinned_blocks;
     struct event dirtied;
     struct array due;     /* the ids of the files that wait for write-back, the next one last */

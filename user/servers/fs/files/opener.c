@@ -1,5 +1,6 @@
 /* Open file descriptions: access checks, positions and error reporting. */
 #include "files/opener.h"
+#include "files/accounts/buffering.h"
 #include "files/accounts/quota.h"
 #include "files/accounts/removals.h"
 #include "files/accounts/reservations.h"
@@ -440,19 +441,31 @@ static void expect_sync(struct opener *o)
     o->owes_sync = true;
 }
 
-/* The caller holds the mutex. Ends the permit. */
+/* A write may begin a chunk, unless it continues the buffered ones. */
+static uint64_t space_for_write(const struct opener *o, uint64_t offset, size_t bytes)
+{
+    const struct file *file = o->file;
+    if (file->commit_at && (is_append(o, offset) || offset_of(o, offset) == file->end))
+        return bytes;
+    return bytes + CHUNK_BYTES;
+}
+
+/* The caller holds the mutex. Ends the permit. Without `has_space`, the write gets a commit of its own, so that its
+ * failure costs no other. */
 static err_t write_with_permit(struct opener *o, uint64_t offset, struct slice data, struct origin origin,
-                               struct permit permit)
+                               struct permit permit, bool has_space)
 {
     struct file *file = o->file;
     bool own = offset == FILE_OFFSET_OWN, appends = is_append(o, offset);
     const uint64_t at = own && !appends ? o->position : offset;
     complete_origin(o, permit, &origin);
+    if (!has_space)
+        (void)file_commit(file);
     err_t err = take_owed(o, &o->owed.to_write);
     if (!err)
         err = file_buffer_write(file, at, data, origin, &o->last_write);
     const bool may_buffer = permit_end(file, permit);
-    if (!err && (o->flags & OPEN_DIRECT || !may_buffer))
+    if (!err && (o->flags & OPEN_DIRECT || !may_buffer || !has_space))
         err = file_commit(file);
     file->can_withdraw = false;
     if (!err && file->mapping)
@@ -461,6 +474,8 @@ static err_t write_with_permit(struct opener *o, uint64_t offset, struct slice d
         write_place_set(&o->last_append, o->last_write);
     if (err == TERM_ENDED)
         return err;
+    if (err == E_FULL) /* for a program that checks only its close */
+        o->owed.to_sync = err;
     if (err)
         (void)take_owed(o, &o->owed.to_write);
     else if (own)
@@ -471,6 +486,7 @@ static err_t write_with_permit(struct opener *o, uint64_t offset, struct slice d
 /* Asks for a new permit if another call has moved the position meanwhile, or if the permit's term has ended. */
 static err_t write_in_order(struct opener *o, uint64_t offset, struct slice data, struct origin origin)
 {
+    const bool has_space = buffering_admit(o->file->fs, space_for_write(o, offset, data.bytes));
     for (;;) {
         struct permit permit;
         const uint64_t at = offset_of(o, offset);
@@ -483,7 +499,7 @@ static err_t write_in_order(struct opener *o, uint64_t offset, struct slice data
             leave(o, E_OK);
             continue;
         }
-        const err_t err = leave(o, write_with_permit(o, offset, data, origin, permit));
+        const err_t err = leave(o, write_with_permit(o, offset, data, origin, permit, has_space));
         if (err != TERM_ENDED)
             return err;
     }

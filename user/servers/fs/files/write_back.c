@@ -5,12 +5,12 @@
  * 2. The buffers follow the server's memory. All servers together buffer at most half of the space that accounts must
  *    leave free, so what an account was allowed to write still fits when it is committed.
  * 3. While a store is nearly full, a node buffers only as much as one file may.
- * 4. The admin role may fill a store, and then loses the batch that does not fit. So a batch that exceeds what one
- *    file may buffer is committed once it reaches the space that accounts must leave free, or at once while a store is
- *    nearly full. */
+ * 4. A batch that exceeds what one file may buffer is committed once it reaches the space that accounts must leave
+ *    free, or at once while a store is nearly full. files/accounts/buffering.c decides about the last of that space. */
 #include "files/accounts/reserve.h"
 #include "files/accounts/usage.h"
 #include "files/file.h"
+#include "store/chunks.h"
 
 #define BUFFERS_SHARE    4u         /* of the server's memory */
 #define BYTES_FOR_A_TASK (1u << 20) /* the same */
@@ -26,6 +26,7 @@ static void limit_buffers(struct fs *fs)
     const uint64_t reserve = bytes - reserve_deduct(bytes, bytes);
     fs->files->buffered_bytes_max = smaller(host_memory_bytes() / BUFFERS_SHARE, reserve / 2 / fs_writers(fs));
     fs->files->batch_bytes_max = reserve;
+    fs->files->exceeds_reserve = reserve / 2 / fs_writers(fs) < BATCH_BYTES_MAX + (uint64_t)uploads_max() * CHUNK_BYTES;
     if (host_now() < fs->accounts->warned_until)
         fs->files->buffered_bytes_max = fs->files->batch_bytes_max = 0;
 }

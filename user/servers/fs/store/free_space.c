@@ -6,8 +6,8 @@
 int64_t free_space_left(struct free_space space, enum consumer consumer)
 {
     static const uint8_t kept_percent[] = {
-        [FOR_SCRATCH] = 10,       [FOR_NEW_SNAPSHOT] = 10,    [FOR_ACCOUNT] = 5, [FOR_NEW_REPAIR] = 5,
-        [FOR_RUNNING_REPAIR] = 2, [FOR_MAPPED_OVERWRITE] = 2, [FOR_ADMIN] = 0,
+        [FOR_SCRATCH] = 10,       [FOR_NEW_SNAPSHOT] = 10,    [FOR_ACCOUNT] = 5,        [FOR_NEW_REPAIR] = 5,
+        [FOR_RUNNING_REPAIR] = 2, [FOR_MAPPED_OVERWRITE] = 2, [FOR_BUFFERED_WRITE] = 2, [FOR_ADMIN] = 0,
     };
     uint64_t kept = space.total_bytes * kept_percent[consumer] / 100;
     if (consumer == FOR_SCRATCH)

@@ -19,6 +19,7 @@ enum consumer {
     FOR_NEW_REPAIR,
     FOR_RUNNING_REPAIR,
     FOR_MAPPED_OVERWRITE, /* by an account; see files/accounts/reservations.c */
+    FOR_BUFFERED_WRITE,   /* see files/accounts/buffering.c */
     FOR_ADMIN
 };
 

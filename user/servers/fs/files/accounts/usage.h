@@ -1,12 +1,14 @@
 /* Who uses how much of /data; usage.c has the protocol. */
 #pragma once
 
+#include "files/accounts/buffering.h"
 #include "files/inode.h"
 #include "store/ledger.h"
 
 struct accounts {
     bool is_warned;        /* a store may have only its reserve left */
     uint64_t warned_until; /* for which the last warning keeps the buffers small */
+    struct buffering buffering;
     struct payer *payers;
     bool is_crowded; /* see space_share.c */
     struct sharer *sharers;

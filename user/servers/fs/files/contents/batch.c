@@ -16,7 +16,6 @@
 #include "quorum/lease.h"
 
 #define COMMIT_DELAY       NS_PER_S
-#define BATCH_BYTES_MAX    (2u << 20) /* a node may always buffer this much */
 #define APPENDED_BYTES_MAX (448u << 10)
 
 static void count_buffered(struct file *file)
@@ -67,7 +66,7 @@ err_t commit_end(struct file *file, err_t err, bool maybe_applied)
     array_free(&file->appended);
     blocks_clear(file, !maybe_applied);
     count_buffered(file);
-    if (err && file->commit_at && !(err == TERM_ENDED && file->can_withdraw)) {
+    if (err && file->commit_at && !(file->can_withdraw && (err == TERM_ENDED || err == E_FULL))) {
         if (err == TERM_ENDED) {
             host_log_event(file->fs, LOG_EVENT_WRITES_LOST, LOG_SEVERITY_WARNING,
                            "writes were lost: another node needed them before they could be committed");

@@ -1,6 +1,5 @@
 /* Gives each request of a peer to the module that serves it. */
-#include "files/accounts/reserve.h"
-#include "files/accounts/usage.h"
+#include "files/accounts/buffering.h"
 #include "files/joint/joint.h"
 #include "files/uses.h"
 #include "heal/heal.h"
@@ -26,10 +25,6 @@ static void serve_node_request(struct fs *fs, struct envelope *request)
         manager_hear(fs, request->node);
     } else if (request->header.op == RPC_SWEEP) {
         sweep_serve(fs, &request->header);
-    } else if (request->header.op == RPC_LOW_SPACE) {
-        if (request->header.object == SPACE_IS_LOW)
-            reserve_note_warning(fs);
-        fs->accounts->is_crowded = true;
     } else if (request->header.op == RPC_RECALL) {
         leases_serve_recall(fs, request);
     } else if (request->header.op == RPC_RELEASE) {
@@ -43,8 +38,10 @@ static void serve_node_request(struct fs *fs, struct envelope *request)
 void dispatch_request(struct fs *fs, struct envelope *envelope)
 {
     if (envelope->header.version != PROTOCOL_VERSION || envelope->header.op < RPC_REPORT ||
-        (envelope->header.op >= RPC_LOW_SPACE && envelope->header.op <= RPC_HAND_OVER))
+        (envelope->header.op > RPC_LOW_SPACE && envelope->header.op <= RPC_HAND_OVER))
         serve_node_request(fs, envelope);
+    else if (envelope->header.op == RPC_LOW_SPACE)
+        buffering_serve_warning(fs, envelope);
     else if (envelope->header.op == RPC_OFFER)
         combiner_serve(fs, envelope);
     else if (envelope->header.op == RPC_PERMIT)
