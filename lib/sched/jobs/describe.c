@@ -107,6 +107,14 @@ static uint32_t tasks_with_waiting_output(const struct sched_job *job)
     return count;
 }
 
+static const char *output_obstacle(const struct sched_job *job)
+{
+    for (const struct sched_task *task = job->tasks; task; task = task->next)
+        if (output_waits(task) && task->lacks_quota)
+            return "where its owner's quota is full";
+    return "which is full or unavailable";
+}
+
 static void waiting_output_reason(const struct sched_job *job, uint32_t waiting, char *to, uint32_t capacity)
 {
     const struct sched_task *failed = job->tasks;
@@ -114,14 +122,12 @@ static void waiting_output_reason(const struct sched_job *job, uint32_t waiting,
         failed = failed->next;
     if (failed)
         base_format(to, capacity,
-                    "rank %u has failed with status %u; its output waits for /data, which is full or unavailable; "
-                    "`job logs` prints it",
-                    failed->row.rank, failed->failure_status);
+                    "rank %u has failed with status %u; its output waits for /data, %s; `job logs` prints it",
+                    failed->row.rank, failed->failure_status, output_obstacle(job));
     else
         base_format(to, capacity,
-                    "the output of %u task%s waits for /data, which is full or unavailable; see `fs status`, or `fs "
-                    "usage` for quotas",
-                    waiting, waiting == 1 ? "" : "s");
+                    "the output of %u task%s waits for /data, %s; see `fs status`, or `fs usage` for quotas", waiting,
+                    waiting == 1 ? "" : "s", output_obstacle(job));
 }
 
 bool sched_is_hindered(const struct sched *s, const struct sched_job *job)

@@ -277,6 +277,7 @@ static void still_running(struct sched *s, struct sched_task *task, const struct
     if (health_changes)
         task->row.flags ^= TASK_HEALTHY;
     task->row.flags = (uint8_t)((task->row.flags & ~TASK_OUTPUT_WAITS) | (news->output_waits ? TASK_OUTPUT_WAITS : 0));
+    task->lacks_quota = news->output_waits & SCHED_OUTPUT_QUOTA;
     task->failure_status = (uint8_t)(news->output_waits >> SCHED_OUTPUT_STATUS_SHIFT);
     if (starts || health_changes)
         task->ready_ms = s->now_ms;

@@ -135,7 +135,7 @@ ssize_t __wrap_write(int fd, const void *from, size_t bytes)
     if (!is_in_data[fd])
         return __real_write(fd, from, bytes);
     if (!faults.space)
-        return fail_with(ENOSPC);
+        return fail_with(faults.is_quota ? EDQUOT : ENOSPC);
     if (bytes >= faults.space)
         bytes = faults.space;
     faults.space -= bytes;

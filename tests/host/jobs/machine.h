@@ -56,6 +56,7 @@ void servers_restart(void);
 extern struct faults {
     int open_error, read_error, close_error; /* errno values for files in /data; a failed close has stored the data */
     uint64_t space;                          /* bytes that /data still takes */
+    bool is_quota;                           /* that limit gives EDQUOT */
     bool unlink_frees;                       /* a removed file adds its size to `space` */
     uint32_t unlink_ms;                      /* that the server needs to remove a file of /data */
     uint32_t allocation;                     /* not 0: the server's allocation with this number, from now on, fails */

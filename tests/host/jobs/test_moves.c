@@ -113,7 +113,7 @@ static void test_restore_waits_for_data(void)
     AWAIT(first_task(job).cause == TASK_NOT_RESTORED);
     faults.read_error = 0;
     faults.space = 0; /* now it is restored, but its log cannot be continued */
-    AWAIT(strstr(move_of(job).reason, "cannot continue its log"));
+    AWAIT(strstr(move_of(job).reason, "cannot store its log in /data: No space"));
     faults.space = UINT64_MAX;
     check_finishes(job);
     CHECK_EQUAL(processes.written, BYTES);
@@ -344,6 +344,23 @@ static void test_a_damaged_manifest(void)
     check_finishes(job);
 }
 
+static void test_a_full_quota_is_named_and_costs_no_output(void)
+{
+    cluster->level = LEVEL_MEMBERS;
+    const uint64_t job = submit_as(ACCOUNT(1), MOVABLE "\nnodes = 1", NULL);
+    AWAIT(processes.written > BYTES / 10);
+    suspend(job);
+    faults.is_quota = true;
+    faults.space = 0;
+    set_suspended(job, false);
+    AWAIT(strstr(summary(job).row.reason, "where its owner's quota is full"));
+    AWAIT(strstr(summary(job).row.reason, "is not restored: cannot store its log in /data: its owner's quota is full"));
+    AWAIT(first_task(job).state == TASK_WAITING);
+    faults.space = UINT64_MAX;
+    check_finishes(job);
+    CHECK_EQUAL(summary(job).row.logs_lost, 0);
+}
+
 static void test_a_member_loses_power(void)
 {
     const uint64_t job = start_member(LONG_CHECKPOINTED);
@@ -389,6 +406,7 @@ int main(void)
     TEST(test_a_members_mover_fails_at_each_barrier_of_a_cut);
     TEST(test_a_member_has_left_although_its_mover_fails_after_the_commit);
     TEST(test_a_damaged_manifest);
+    TEST(test_a_full_quota_is_named_and_costs_no_output);
     TEST(test_a_member_loses_power);
     REBOOT(it_continues_from_the_checkpoint);
     TEST(test_a_member_shuts_down);

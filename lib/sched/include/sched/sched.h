@@ -140,6 +140,7 @@ struct sched_members {
 
 /* task_news.output_waits has this bit. If the task has ended in a failure, its status as a shell gives it follows. */
 #define SCHED_OUTPUT_WAITS        1u
+#define SCHED_OUTPUT_QUOTA        2u /* is why it waits */
 #define SCHED_OUTPUT_STATUS_SHIFT 8
 
 struct sched_task {
@@ -156,6 +157,7 @@ struct sched_task {
     struct sched_spec *own; /* space for task_spec(), if its job has_own_specs */
     bool has_new_limit;     /* during an update */
     bool log_lost;
+    bool lacks_quota;       /* with TASK_OUTPUT_WAITS */
     uint8_t failure_status; /* with TASK_OUTPUT_WAITS; 0: it runs, or has succeeded */
     bool keeps_place;       /* during a pass, its last node has a reservation for it */
     enum sched_archive archive;

@@ -16,7 +16,7 @@ struct journaling {
     err_t (*contents)(struct file *file, struct inode *next, bool writes, struct writer writer,
                       struct claim_attempts *attempts);
     err_t (*watch_space)(struct fs *fs, struct writer writer, uint64_t written_bytes, uint64_t kept_bytes);
-    bool (*give_way)(struct fs *fs, struct writer writer);
+    bool (*give_way)(struct fs *fs, struct writer writer, err_t refusal);
 };
 
 /* The records of one request that changes names. Its attempts use the same link ids, so one that only repeats the

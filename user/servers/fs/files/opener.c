@@ -511,8 +511,10 @@ err_t opener_write(struct opener *o, uint64_t offset, struct slice data, struct 
     expect_sync(o);
     TRY(o->file->fs->journaling->watch_space(o->file->fs, origin.writer, data.bytes, 0));
     const err_t refusal = admit(o, offset, data.bytes);
+    if (refusal && !o->file->fs->journaling->give_way(o->file->fs, origin.writer, refusal))
+        return refusal;
     if (refusal)
-        TRY(o->file->fs->journaling->give_way(o->file->fs, origin.writer) ? admit(o, offset, data.bytes) : refusal);
+        TRY(admit(o, offset, data.bytes));
     if (!data.bytes) {
         enter(o);
         return leave(o, take_owed(o, &o->owed.to_write));

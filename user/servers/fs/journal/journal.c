@@ -448,13 +448,15 @@ err_t journal_watch_space(struct fs *fs, struct writer writer, uint64_t written_
     return err;
 }
 
-bool journal_give_way(struct fs *fs, struct writer writer)
+bool journal_give_way(struct fs *fs, struct writer writer, err_t refusal)
 {
+    const char *deed = refusal == E_QUOTA ? "filled a quota, so the files that its journal kept were freed"
+                                          : "needed the space that its journal took";
     struct journal *j = hold_recording(fs, writer);
     if (j && j->number & JOURNAL_OF_JOB)
         measure_job(j);
     const bool keeps_space = j && (j->removed || j->kept_bytes + j->kept_before >= NOTICEABLE_BYTES);
-    const bool has_given = keeps_space && journal_abandon(j, "needed the space that its journal took") == E_OK;
+    const bool has_given = keeps_space && journal_abandon(j, deed) == E_OK;
     journal_leave(j);
     return has_given;
 }

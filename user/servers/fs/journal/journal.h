@@ -58,7 +58,7 @@ err_t journal_abandon_for(struct fs *fs, struct writer writer, const char *deed)
 /* Before so many bytes are written or kept. Abandons the journal if the task may need its space. */
 err_t journal_watch_space(struct fs *fs, struct writer writer, uint64_t written_bytes, uint64_t kept_bytes);
 /* After the writer was refused space. Abandons a journal that keeps some, and returns whether it did. Blocks. */
-bool journal_give_way(struct fs *fs, struct writer writer);
+bool journal_give_way(struct fs *fs, struct writer writer, err_t refusal);
 /* Before the writer asks for an exclusive lock. */
 err_t journal_lock(struct fs *fs, struct writer writer, uint64_t inode);
 err_t journal_directory(struct journal *j, uint64_t *directory);

@@ -583,7 +583,7 @@ static err_t serve_fault(struct file *file, uint64_t offset, bool writes)
     err_t err = try_fault(file, offset, writes);
     if (err == E_FULL && clean(file) == E_OK && file->edits != edits)
         err = try_fault(file, offset, writes);
-    if ((err == E_FULL || err == E_QUOTA) && journal_give_way(file->fs, m->origin.writer))
+    if ((err == E_FULL || err == E_QUOTA) && journal_give_way(file->fs, m->origin.writer, err))
         err = try_fault(file, offset, writes);
     if ((err == E_FULL || err == E_QUOTA) && !m->has_refused) {
         m->has_refused = true;

@@ -7,6 +7,7 @@
  *   - It returns the allocations that changed after `position`. After any error the position is 0 again, so the next
  *     exchange returns all of them. An allocation that is already in the list starts no second task. */
 #include <base/assert.h>
+#include <errno.h>
 #include <idl/control.h>
 #include <jobs/checkpoint.h>
 #include <os/fence.h>
@@ -59,7 +60,8 @@ static uint32_t ends_to_report(void)
 static uint32_t waiting_news(const struct task *task)
 {
     const uint32_t status = task->output.closed && task->end.cause < TASK_TIMED_OUT ? os_spawn_status(&task->end) : 0;
-    return task->output.waits ? SCHED_OUTPUT_WAITS | status << SCHED_OUTPUT_STATUS_SHIFT : 0;
+    const uint32_t cause = task->output.error == EDQUOT ? SCHED_OUTPUT_QUOTA : 0;
+    return task->output.waits ? SCHED_OUTPUT_WAITS | cause | status << SCHED_OUTPUT_STATUS_SHIFT : 0;
 }
 
 static uint32_t collect_news(struct task_news news[NEWS_MAX])

@@ -85,7 +85,7 @@ struct output {
     uint64_t due_at;     /* when to store it; 0: there is nothing to store */
     bool closed, sent_last, settled, lost;
     bool waits;                       /* /data has failed for a while, and none of it may be dropped */
-    bool has_failed;                  /* the last try to store it, so `due_at` ends a pause */
+    int error;                        /* of the last try to store it, so `due_at` ends a pause; or 0 */
     uint64_t refused_at;              /* since when its account has had no space for it, or 0 */
     struct log_resumption resumption; /* allocation 0: there is none to store */
     bool sent_resumption;
@@ -406,14 +406,15 @@ void output_note(const struct task *task, const char *format, ...) __attribute__
 
 /* archive.c */
 void archive_thread(void);
-/* For these two, the caller holds the lock. */
+/* For these three, the caller holds the lock. */
 void archive_by(struct output *output, uint64_t deadline);
 bool archive_may_drop(const struct task *task);
+void archive_drop(struct task *task, uint64_t offset); /* the output up to there, which is not stored */
 /* Blocks until the ended task's log is durable, or cannot be stored. */
 void archive_log(struct task *task);
 
-/* Blocks until the output up to `offset`, and a resumption, are durable. False: not within the time. */
-bool archive_flush(struct task *task, uint64_t offset, uint32_t ms);
+/* Blocks until the output up to `offset`, and a resumption, are durable. False, with a reason: not within the time. */
+bool archive_flush(struct task *task, uint64_t offset, uint32_t ms, char reason[MOVE_REASON_MAX + 1]);
 
 /* reserve.c: blocks. Right after the task's start. */
 void task_reserve(const struct task *task);

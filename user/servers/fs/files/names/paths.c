@@ -407,7 +407,7 @@ static err_t run_creation(struct fs *fs, struct path_request *r, struct inode *i
 {
     const err_t err = run(fs, create_step, r, inode);
     const bool has_freed =
-        (err == E_FULL || err == E_QUOTA) && r->caller->user && fs->journaling->give_way(fs, r->caller->writer);
+        (err == E_FULL || err == E_QUOTA) && r->caller->user && fs->journaling->give_way(fs, r->caller->writer, err);
     if (err != E_FULL && !has_freed)
         return err;
     reaper_flush(fs);

@@ -70,10 +70,11 @@ static int depart(struct task *task, handle_t done, char reason[MOVE_REASON_MAX 
     os_mutex_lock(&runner.lock);
     const struct departure d = {{task->output.end, task->row.allocation, 0}, task->usage, task_ran_ms(task)};
     os_mutex_unlock(&runner.lock);
-    const bool is_logged = archive_flush(task, d.log.offset, LOG_MS);
+    if (!archive_flush(task, d.log.offset, LOG_MS, reason))
+        return MOVER_REFUSED;
     const char *loss = losses_since_start(task);
-    if (!is_logged || loss) {
-        strlcpy(reason, is_logged ? loss : "cannot store its log in " STORE_MOUNT, MOVE_REASON_MAX + 1);
+    if (loss) {
+        strlcpy(reason, loss, MOVE_REASON_MAX + 1);
         return MOVER_REFUSED;
     }
     if (!file_write(task->keeping.stream, os_deadline_ms(RESTORE_MS), FILE_OFFSET_OWN, &d, sizeof d, &count))
@@ -221,7 +222,8 @@ bool direct_receive(struct task *task, const char *item)
     task->output.is_held = false;
     os_mutex_unlock(&runner.lock);
     close_pipes(task->arrival);
-    (void)archive_flush(task, 0, LOG_MS); /* `job logs` follows the task once it is reported as running */
+    /* `job logs` follows the task once it is reported as running. */
+    (void)archive_flush(task, 0, LOG_MS, (char[MOVE_REASON_MAX + 1]){0});
     return true;
 }
 

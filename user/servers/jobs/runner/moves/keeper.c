@@ -74,10 +74,10 @@ bool keeper_may_announce(struct task *task, uint64_t number, char reason[MOVE_RE
     struct checkpoint_header header;
     if (is_lost(task, reason))
         return false;
-    if (!checkpoint_header_read(task_id(task), number, &header) && archive_flush(task, header.output_bytes, LOG_MS))
-        return true;
-    snprintf(reason, MOVE_REASON_MAX + 1, "cannot store its log in " STORE_MOUNT);
-    return false;
+    const int error = checkpoint_header_read(task_id(task), number, &header);
+    if (error)
+        snprintf(reason, MOVE_REASON_MAX + 1, "cannot read its checkpoint: %s", strerror(error));
+    return !error && archive_flush(task, header.output_bytes, LOG_MS, reason);
 }
 
 /* Returns the checkpoint's number, or 0. It is durable with the output that precedes it. */

@@ -214,8 +214,9 @@ static int continue_log(struct task *task, uint64_t number, char reason[MOVE_REA
     os_mutex_unlock(&runner.lock);
     task->keeping.ran_ms = error ? 0 : header.ran_ms;
     task->keeping.base = number;
-    snprintf(reason, MOVE_REASON_MAX + 1, "cannot continue its log in " STORE_MOUNT);
-    return !error && archive_flush(task, 0, LOG_MS) ? 0 : MOVER_FAILED;
+    if (error)
+        snprintf(reason, MOVE_REASON_MAX + 1, "cannot read its checkpoint: %s", strerror(error));
+    return !error && archive_flush(task, 0, LOG_MS, reason) ? 0 : MOVER_FAILED;
 }
 
 /* Returns 0 or MOVER_FAILED. */

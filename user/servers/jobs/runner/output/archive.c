@@ -35,7 +35,7 @@ void archive_by(struct output *o, uint64_t deadline)
 {
     ASSERT_LOCKED();
     ASSERT(deadline && !o->settled);
-    const bool pauses = (o->has_failed || runner.store != STORE_WORKS) && !o->closed;
+    const bool pauses = (o->error || runner.store != STORE_WORKS) && !o->closed;
     if (o->due_at && (o->due_at <= deadline || pauses))
         return;
     o->due_at = deadline;
@@ -62,6 +62,14 @@ bool archive_may_drop(const struct task *task)
             (is_to_stop || lacked_its_files(task) || task->job->spec.restart == JOB_RESTART_ALWAYS));
 }
 
+/* The output of a member that goes back is stored up to its checkpoint, and the rest would be discarded. */
+void archive_drop(struct task *task, uint64_t offset)
+{
+    struct output *o = &task->output;
+    o->lost |= o->used && __atomic_load_n(&task->row.stop, __ATOMIC_RELAXED) != TASK_STOP_ROLLBACK;
+    output_release(o, offset);
+}
+
 static void announce(struct task *task)
 {
     task->changes++;
@@ -85,7 +93,14 @@ void archive_log(struct task *task)
     os_mutex_unlock(&runner.lock);
 }
 
-bool archive_flush(struct task *task, uint64_t offset, uint32_t ms)
+static const char *obstacle_text(int error)
+{
+    if (error == EDQUOT)
+        return "its owner's quota is full; see `fs usage`";
+    return error ? strerror(error) : "it does not answer";
+}
+
+bool archive_flush(struct task *task, uint64_t offset, uint32_t ms, char reason[MOVE_REASON_MAX + 1])
 {
     struct output *o = &task->output;
     const uint64_t deadline = os_deadline_ms(ms);
@@ -98,6 +113,8 @@ bool archive_flush(struct task *task, uint64_t offset, uint32_t ms)
         archive_by(o, now_ns());
         os_cond_wait(&settled, &runner.lock, deadline);
     }
+    if (waits)
+        snprintf(reason, MOVE_REASON_MAX + 1, "cannot store its log in " STORE_MOUNT ": %s", obstacle_text(o->error));
     os_mutex_unlock(&runner.lock);
     return !waits;
 }
@@ -261,7 +278,7 @@ static void stored(struct task *task)
     ASSERT(o->due_at && o->sent <= o->end);
     output_release(o, o->sent);
     o->due_at = 0;
-    o->has_failed = false;
+    o->error = 0;
     o->refused_at = 0;
     if (o->sent_resumption)
         o->resumption.allocation = 0;
@@ -275,20 +292,22 @@ static void stored(struct task *task)
         output_schedule(o);
 }
 
-static void not_stored(struct task *task, bool is_refused)
+static void not_stored(struct task *task, int error, bool is_refused)
 {
     struct output *o = &task->output;
     if (is_refused && !o->refused_at)
         o->refused_at = now_ns();
     const bool works = runner.store == STORE_WORKS && !is_failing(o);
     bool drops = archive_may_drop(task);
-    o->has_failed = true;
+    if (o->waits && o->error != error)
+        announce(task);
+    o->error = error;
     set_waiting(task, !works && !drops);
     if (!drops || !o->closed) {
         o->due_at = os_deadline_ms(works ? RETRY_MS : FAILING_MS);
         return;
     }
-    o->lost = true;
+    archive_drop(task, o->end);
     settle(o);
 }
 
@@ -305,7 +324,7 @@ void archive_thread(void)
             note_result(error, batch->job->id);
         for (struct task *task = batch; task; task = task->next_in_batch) {
             if (error)
-                not_stored(task, is_refused);
+                not_stored(task, error, is_refused);
             else
                 stored(task);
         }

@@ -88,10 +88,8 @@ void output_schedule(struct output *o)
 static err_t append(struct task *task, enum log_stream stream, const char *bytes, uint32_t count)
 {
     struct output *o = &task->output;
-    if (archive_may_drop(task) && is_full(o)) {
-        output_release(o, o->start + (o->end - o->start) / 2 + LOG_RUN_MAX);
-        o->lost = true;
-    }
+    if (archive_may_drop(task) && is_full(o))
+        archive_drop(task, o->start + (o->end - o->start) / 2 + LOG_RUN_MAX);
     if (!make_room(o, count + LOG_RUN_HEADER * (count / LOG_RUN_MAX + 2)))
         return E_FULL;
     for (uint32_t part; count; bytes += part, count -= part) {
