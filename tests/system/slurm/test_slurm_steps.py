@@ -211,6 +211,14 @@ def test_each_task_reads_the_whole_input(sh):
         "srun: error: task 2 began to read the standard input too late; use a file"]
 
 
+def test_a_task_sees_a_later_change_of_its_input(sh):
+    job = submit(sh, "-N2 -n3", "printf 'a\\nold\\n' >changing",
+                 "srun sh -c 'read first; touch read.$SLURM_PROCID; until [ -e changed ]; do sleep 0.2; done; cat' <changing &",
+                 "until [ -e read.0 -a -e read.1 -a -e read.2 ]; do sleep 0.2; done",
+                 "printf 'a\\nnew\\n' 1<>changing; touch changed; wait")
+    assert output(sh, job).split() == ["new"] * 3
+
+
 def test_scancel_selects_and_asks(sh):
     jobs = [submit(sh, f"-H {options}", "true") for options in ("-q low -a 1-9%2", "--wckey k", "-J x", "-J x", "")]
     assert "Invalid job id" in sh(f"scancel {jobs[4]} {jobs[4]}.x", status=1)

@@ -1,7 +1,8 @@
 /* Gives each rank of a step its own copy of the root's standard input.
  *
  *   - Nothing is read before a rank asks for it, so a `while read` loop around srun keeps its lines.
- *   - Rank 0 has a regular file itself. The others read it through their agent, each at its own offset.
+ *   - Rank 0 has a regular file itself. The others read it through their agent, each at its own offset. The agent
+ *     keeps none of it, so they see its changes.
  *   - A stream passes through a ring on each node, so the fastest rank is at most INPUT_RING_BYTES ahead of the
  * slowest.
  *   - In most MPI programs only one rank reads. So ranks that have read nothing when the ring has been full for

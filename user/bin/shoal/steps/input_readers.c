@@ -4,6 +4,7 @@
 
 #include <abi/file.h>
 #include <base/assert.h>
+#include <base/try.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <jobs/sink.h>
@@ -14,9 +15,8 @@
 #include <sys/param.h>
 #include <unistd.h>
 
-#define CACHED_BLOCKS (INPUT_RING_BYTES / INPUT_BLOCK_BYTES)
-#define FEED_BYTES    16384u
-#define DETACHED      AGENT_NO_READER /* as a position: the rank has closed its input, or was left behind */
+#define FEED_BYTES 16384u
+#define DETACHED   AGENT_NO_READER /* as a position: the rank has closed its input, or was left behind */
 
 struct reading {
     struct reading *next;
@@ -36,16 +36,12 @@ static struct {
     const agent_ranks *ranks;
     void (*note)(struct agent_demand demand);
     void (*stop)(uint32_t index);
-    struct os_cond supplied;
+    struct os_cond supplied, asked;
     uint64_t patient_until;
     struct reading *waiting;
     char *ring;
-    struct cached_block {
-        uint64_t start;
-        uint32_t bytes;
-    } blocks[CACHED_BLOCKS]; /* of a file */
-    uint64_t end;            /* how much of the stream has been read */
-    uint32_t wanted;         /* bytes beyond that */
+    uint64_t end;    /* how much of the stream has been read */
+    uint32_t wanted; /* bytes beyond that */
     bool is_file, has_ended, has_pipes;
     err_t error;
 } input;
@@ -57,28 +53,6 @@ static bool is_ready(const struct reader *reader)
     return input.is_file || input.has_ended || reader->position != input.end;
 }
 
-/* The ring caches blocks, so that the ranks of a node do not each fetch them from the root's node. */
-static err_t peek_file(uint64_t position, const char **bytes_out, uint32_t *count)
-{
-    const uint64_t offset = position % INPUT_BLOCK_BYTES, slot = position / INPUT_BLOCK_BYTES % CACHED_BLOCKS;
-    struct cached_block *block = &input.blocks[slot];
-    char *bytes = input.ring + slot * INPUT_BLOCK_BYTES;
-    if (block->start != position - offset)
-        *block = (struct cached_block){.start = position - offset};
-    while (block->bytes <= offset) {
-        const ssize_t got = pread(STDIN_FILENO, bytes + block->bytes, INPUT_BLOCK_BYTES - block->bytes,
-                                  (off_t)(block->start + block->bytes));
-        if (got <= 0) {
-            *count = 0;
-            return got < 0 ? E_IO : E_OK;
-        }
-        block->bytes += (uint32_t)got;
-    }
-    *bytes_out = bytes + offset;
-    *count = (uint32_t)MIN(*count, block->bytes - offset);
-    return E_OK;
-}
-
 static err_t peek(uint32_t index, const char **bytes_out, uint32_t *count)
 {
     const uint64_t position = input.readers[index].position;
@@ -87,8 +61,6 @@ static err_t peek(uint32_t index, const char **bytes_out, uint32_t *count)
                 input.ranks->at[index]);
         return E_IO;
     }
-    if (input.is_file)
-        return peek_file(position, bytes_out, count);
     ASSERT(position <= input.end && input.end - position <= INPUT_RING_BYTES);
     const uint64_t unread = MIN(input.end - position, INPUT_RING_BYTES - position % INPUT_RING_BYTES);
     if (unread)
@@ -98,11 +70,8 @@ static err_t peek(uint32_t index, const char **bytes_out, uint32_t *count)
 }
 
 /* A caller that was interrupted has taken nothing. */
-static void answer(const struct reading *r)
+static void reply_with(const struct reading *r, err_t err, const char *bytes, uint32_t count)
 {
-    const char *bytes = "";
-    uint32_t count = r->count;
-    err_t err = peek(r->index, &bytes, &count);
     if (err)
         count = 0;
     if (count && r->is_lent)
@@ -111,6 +80,14 @@ static void answer(const struct reading *r)
                                       : file_read_reply(r->reply, err, &(struct file_read_out){bytes, count});
     if (!err && !of_reply)
         input.readers[r->index].position += count;
+}
+
+static void answer(const struct reading *r)
+{
+    const char *bytes = "";
+    uint32_t count = r->count;
+    const err_t err = peek(r->index, &bytes, &count);
+    reply_with(r, err, bytes, count);
 }
 
 static void answer_waiting(void)
@@ -138,6 +115,55 @@ static void answer_waiting(void)
         os_signal(input.arrival, 1);
 }
 
+/* ---- a file ---- */
+
+/* Blocks, without the lock. */
+static err_t read_file(uint64_t position, char *to, uint32_t *count)
+{
+    const ssize_t got = position == DETACHED ? 0 : pread(STDIN_FILENO, to, *count, (off_t)position);
+    *count = (uint32_t)MAX(got, 0);
+    return got < 0 ? E_IO : E_OK;
+}
+
+/* One read of the file serves all of the batch that are at the first one's position. */
+static void answer_from_file(struct reading **batch, char block[INPUT_BLOCK_BYTES])
+{
+    const uint64_t position = input.readers[(*batch)->index].position;
+    uint32_t count = 0;
+    for (const struct reading *r = *batch; r; r = r->next)
+        if (input.readers[r->index].position == position)
+            count = MAX(count, r->count);
+    os_mutex_unlock(&input.lock);
+    const err_t err = read_file(position, block, &count);
+    os_mutex_lock(&input.lock);
+    while (*batch) {
+        struct reading *r = *batch;
+        if (input.readers[r->index].position != position) {
+            batch = &r->next;
+            continue;
+        }
+        reply_with(r, err, block, MIN(count, r->count));
+        *batch = r->next;
+        free(r);
+    }
+}
+
+/* A request gets only bytes that were read after it came, so it sees every earlier change of the file. */
+static void *file_thread(void *unused)
+{
+    char *block = resize(NULL, INPUT_BLOCK_BYTES);
+    os_mutex_lock(&input.lock);
+    for (;;) {
+        while (!input.waiting)
+            (void)os_cond_wait(&input.asked, &input.lock, DEADLINE_NEVER);
+        struct reading *batch = input.waiting;
+        input.waiting = NULL;
+        while (batch)
+            answer_from_file(&batch, block);
+    }
+    return NULL;
+}
+
 /* ---- the ranks' requests ---- */
 
 static void note_demand(void)
@@ -159,11 +185,12 @@ static err_t begin_reading(struct request *r, uint32_t count, bool is_lent)
 {
     os_mutex_lock(&input.lock);
     const struct reading reading = {input.waiting, request_keep(r), (uint32_t)r->badge - 1, count, is_lent};
-    if (!count || is_ready(&input.readers[reading.index])) {
+    if (!input.is_file && (!count || is_ready(&input.readers[reading.index]))) {
         answer(&reading);
     } else {
         input.waiting = memcpy(resize(NULL, sizeof reading), &reading, sizeof reading);
         input.wanted = MAX(input.wanted, count);
+        os_cond_signal(&input.asked);
     }
     unlock_changed();
     watch_changed(&input.readers[reading.index].watchers, 0);
@@ -248,13 +275,18 @@ static void *serve_thread(void *unused)
 static err_t take(uint32_t index, char block[FEED_BYTES], uint32_t *count_out)
 {
     const char *bytes = "";
+    *count_out = FEED_BYTES;
+    if (input.is_file) { /* only this thread uses the position */
+        TRY(read_file(input.readers[index].position, block, count_out));
+        input.readers[index].position += *count_out;
+        return E_OK;
+    }
     os_mutex_lock(&input.lock);
     while (!is_ready(&input.readers[index])) {
         input.wanted = INPUT_BLOCK_BYTES;
         note_demand();
         (void)os_cond_wait(&input.supplied, &input.lock, DEADLINE_NEVER);
     }
-    *count_out = FEED_BYTES;
     const err_t err = peek(index, &bytes, count_out);
     if (!err) {
         memcpy(block, bytes, *count_out);
@@ -354,8 +386,6 @@ void input_readers_start(const struct step_details *details, const agent_ranks *
     input.stop = stop;
     input.has_pipes = details->is_saved;
     input.patient_until = DEADLINE_NEVER;
-    if (input.is_file)
-        input.ring = resize(NULL, INPUT_RING_BYTES);
     input.readers = resize(NULL, ranks->count * sizeof *input.readers);
     for (size_t i = 0; i < ranks->count; i++)
         input.readers[i] = (struct reader){.position = details->input_offset};
@@ -365,6 +395,8 @@ void input_readers_start(const struct step_details *details, const agent_ranks *
         os_create(os_budget(), OBJECT_NOTIFICATION, 0, 0, 0, &input.arrival))
         slurm_die("out of memory");
     steps_start_thread(serve_thread, NULL);
+    if (input.is_file)
+        steps_start_thread(file_thread, NULL);
 }
 
 handle_t input_readers_open(uint32_t index)
