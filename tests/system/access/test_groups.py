@@ -140,6 +140,7 @@ def test_cp_keeps_a_targets_owner_and_a_sources_privacy(people):
     ok(bob(f"echo new >source; cp source {LAB}/target; echo secret >source; chmod 600 source"))
     assert refused(bob(f"cp -p source {LAB}/target")) and refused(bob(f"cp source {LAB}/sealed"))
     assert ok(alice(f"cd {LAB}; cat target sealed; stat -c '%U %G %a' target")) == "new\nold\nalice lab 660\n"
+    assert b"can't preserve times" in (copy := bob(f"echo new >open; cp -p open {LAB}/target")).stderr and copy.returncode == 1
     assert ok(bob(f"cp -f source {LAB}/sealed; cd {LAB}; stat -c '%U %a' sealed; rm sealed target")) == "bob 600\n"
 
 

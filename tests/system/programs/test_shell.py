@@ -32,6 +32,8 @@ def machine(tmp_path_factory):
     ("(cd $(mktemp -d); echo a > a; ln -s a l; cp a l; cat a; mkfifo p; cat p & cp a p; wait)", 0,
      "cp: 'a' and 'l' are the same file\na\na\n"),
     ("(cd $(mktemp -d); echo a > a; echo b > b; ln -s b l; ln -s b m; install a l; cp --remove-destination a m; cat b)", 0, "b\n"),
+    ("(cd $(mktemp -d); mkdir d; echo a > d/a; mkfifo d/p; ln -s a d/l; cp -a d e && [ \"$(stat -c %y d/a d)\" = \"$(stat -c %y e/a e)\" ])",
+     0, ""),
     ("(cd $(mktemp -d); mkdir sort; hash sort && echo known)", 0, "known\n"),
     ("exit 7", 7, ""),
     ("date -d 2028-02-29 +%F; date -d '2027-03-01 00:30 +0100' +%F; date -d @0 +%F", 0, "2028-02-29\n2027-02-28\n1970-01-01\n"),
