@@ -253,6 +253,9 @@ def test_mistakes_are_named(sh):
         ("job retry once", 1, "no rank has failed"),
     ]:
         assert message in sh(command, status=status)
+    sh("mkdir -p /data/linked; ln -sfn /data/linked /tmp/linked")
+    assert "temporary storage" not in sh("run --job --wait --output /tmp/linked/out.%a echo r")
+    assert sh("cat /data/linked/out.0") == "r\n" and "temporary storage" in sh("job plan --output /tmp/out.%a true")
     assert "temporary storage" in sh("job plan -n 1 'echo cd > result'")
     assert "temporary storage" not in sh("job plan -n 1 'cd /data && echo r > result'")
 

@@ -123,6 +123,8 @@ bool inputs_add_paths(struct control_submission *s);
 const struct input *inputs_find_copy(const struct control_submission *s, const char *name);
 err_t inputs_upload(struct control_submission *s);
 bool path_is_shared(const char *path);
+/* A task then has another file at this path than the submitter has. */
+bool path_is_in_volume(const struct control_submission *s, const char *word);
 /* Makes a path absolute by its text. False: it does not fit. */
 bool path_join(const char *base, const char *path, char *to, size_t capacity);
 

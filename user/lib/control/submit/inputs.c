@@ -41,8 +41,7 @@ static char *absolute_path(const char *base, const char *path)
     return NULL;
 }
 
-/* A task then has another file at this path than the submitter has. */
-static bool is_in_volume(const struct control_submission *s, const char *word)
+bool path_is_in_volume(const struct control_submission *s, const char *word)
 {
     struct sched_volume v;
     for (size_t i = 0; i < 2; i++) {
@@ -195,7 +194,7 @@ static bool add_input(struct control_submission *s, const char *word, bool is_co
 static bool is_local_file(const struct control_submission *s, const char *word)
 {
     struct stat status;
-    char *path = word[0] && word[0] != '-' && !is_in_volume(s, word) ? absolute_path(s->base, word) : NULL;
+    char *path = word[0] && word[0] != '-' && !path_is_in_volume(s, word) ? absolute_path(s->base, word) : NULL;
     bool local = path && (sched_path_is_under(path, "/tmp") || sched_path_is_under(path, MOUNT_OUTSIDE "/tmp")) &&
                  stat(path, &status) == 0 && S_ISREG(status.st_mode);
     free(path);
@@ -215,8 +214,8 @@ static const struct input *copy_for_word(struct control_submission *s, const str
     char text[STORE_PATH_MAX];
     snprintf(text, sizeof text, "%.*s", (int)word->bytes, word->at);
     if (word->role == WORD_OUTPUT) {
-        const bool is_local_to_node =
-            text[0] == '/' ? sched_path_is_under(text, "/tmp") && !is_in_volume(s, text) : !s->directory && !follows_cd;
+        const bool is_local_to_node = text[0] == '/' ? sched_path_is_under(text, "/tmp") && !path_is_in_volume(s, text)
+                                                     : !s->directory && !follows_cd;
         if (is_local_to_node)
             control_warn(s->control,
                          "warning: %s is written to temporary storage on the task's node; use a path in " STORE_MOUNT,
@@ -305,7 +304,7 @@ static bool may_be_in_container(const struct control_submission *s, const char *
     char *path = absolute_path(s->base, word);
     bool is_outside = path && (path_is_shared(path) || is_local_file(s, word));
     free(path);
-    return !is_outside || is_in_volume(s, word);
+    return !is_outside || path_is_in_volume(s, word);
 }
 
 /* The script in `python3 [-FLAG...] SCRIPT` and the like, if only this node has it. */
