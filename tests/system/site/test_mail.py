@@ -142,9 +142,9 @@ def test_the_commands_and_the_types(sh, relay):
     sh("run --job --timeout 4s --mail-type time_limit_50,time_limit,fail --mail-user t sleep 999")
     await_subjects(sh, relay, "t@site.test", f".* Reached 50% of time limit, Run time {TIME}",
                    f".* Reached time limit, Run time {TIME}", f".* Failed, Run time {TIME}, TIMEOUT, ExitCode 0")
-    text = sh("sbatch -QW -o /dev/null --mail-type=END,SOON --wrap true; sbatch -QW -o /dev/null --mail-type=END "
-              "--mail-user='<you@x>' --wrap true")
-    assert "--mail-type=SOON has no effect" in text and "no mail is sent: --mail-user" in text
+    assert "Invalid --mail-type specification: SOON" in sh("sbatch --mail-type=END,SOON --wrap true", status=1)
+    assert "--mail-user takes" in sh("sbatch --mail-type=END --mail-user='<you@x>' --wrap true", status=1)
+    sh("sbatch -QW -o /dev/null --mail-type=END --wrap true")
     await_subjects(sh, relay, "root@site.test", ".* Began.*", ".* Name=wrap Ended.*")
 
 

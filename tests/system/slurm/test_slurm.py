@@ -284,7 +284,9 @@ def test_export(sh):
     show = "echo $A/$B/$SLURM_A/$SLURM_B"
     assert output_of(sh, """--export='all,SLURM_B=b,"B=1,2"' """, show, "A=a SLURM_A=s") == "a/1,2/s/b\n"
     assert output_of(sh, "--export=NONE", f"export B=b; srun sh -c '{show}'", "A=a SLURM_A=s") == "/b/s/\n"
-    assert "'2' is not a variable" in output_of(sh, "--export=A=1,2", "true")
+    for command, cause in (("sbatch --export=A=1,2", "'2' is not a variable"), ("SLURM_UMASK=9 sbatch", "octal"),
+                           ("sbatch --propagate=STAK", "no limit named"), ("sbatch -p all,none", "Invalid partition")):
+        assert cause in sh(f"{command} --wrap true", status=1)
     sh(r"printf 'B=x,y\0SLURM_B=z\0' >zeros; mkdir -p home; echo 'echo hello; export A=login B=login' >home/.profile")
     for source in ("zeros", "5 5<zeros"):
         assert output_of(sh, f"--export-file={source}", show, "A=a") == "/x,y//z\n"

@@ -314,7 +314,7 @@ def test_option_ranges_refuse_no_earlier_script(sh):
     submit(sh, "-H -N1-4", "#SHOAL --checkpoint 1m", "true")
     submit(sh, "-H -N1-4 --time-min 1", "#SHOAL --restart always", "true")
     for value in "soon", "9":
-        assert "--time-min has no effect" in sh(f"sbatch -H -t 5 --time-min {value} --wrap true")
+        assert "--time-min" in sh(f"sbatch -H -t 5 --time-min {value} --wrap true", status=1)
 
 
 def test_option_time_min_ends_a_job_at_its_deadline(sh):

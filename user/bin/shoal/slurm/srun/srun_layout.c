@@ -96,8 +96,8 @@ void layout_read_distribution(void)
     else if (strcmp(kind, "plane") == 0)
         plane = srun_number_in("SLURM_DIST_PLANESIZE");
     if (!plane && !is_arbitrary && kind[0] && !list_has("block,*", kind))
-        slurm_warn(
-            "warning: --distribution=%s has no effect: use block, cyclic, plane=SIZE, or arbitrary with a node list",
+        slurm_die(
+            "Invalid --distribution specification: %s; use block, cyclic, plane=SIZE, or arbitrary with a node list",
             kind);
     if (request.node_list && request.node_list[0])
         read_hosts(is_arbitrary);

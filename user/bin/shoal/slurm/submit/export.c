@@ -57,9 +57,7 @@ static void apply_items(void)
         else if (strchr(*item, '=') && putenv(text_of("%s", *item)) != 0)
             slurm_die("Invalid --export specification: %s", *item);
         else if (!strchr(*item, '=') && !getenv(*item) && item > items() && strchr(item[-1], '='))
-            slurm_warn(
-                "warning: --export: '%s' is not a variable; quote a value with commas as in --export='\"A=1,2\"'",
-                *item);
+            slurm_die("--export: '%s' is not a variable; quote a value with commas as in --export='\"A=1,2\"'", *item);
     }
     if (!has_all)
         slurm_unset_variables(is_left_out);
@@ -124,13 +122,9 @@ static FILE *login_variables(void)
     if (child == 0)
         become_login_shell(fileno(file));
     const bool has_run = child > 0 && waitpid(child, &status, 0) == child;
-    if (has_run && status == 0 && lseek(fileno(file), 0, SEEK_SET) == 0)
-        return file;
-    slurm_warn("warning: --get-user-env has no effect: %s",
-               has_run ? "the login shell failed or timed out" : exec_fork_failure(errno));
-    if (file)
-        fclose(file);
-    return NULL;
+    if (!has_run || status != 0 || lseek(fileno(file), 0, SEEK_SET) != 0)
+        slurm_die("--get-user-env: %s", has_run ? "the login shell failed or timed out" : exec_fork_failure(errno));
+    return file;
 }
 
 /* ---- the umask and limits ---- */
@@ -140,7 +134,7 @@ static void export_umask(void)
     const char *given = getenv("SLURM_UMASK");
     mode_t mask = inherited_own_umask();
     if (given && !inherited_read_umask(given, &mask))
-        slurm_warn("warning: SLURM_UMASK has no effect: '%s' is not an octal mask", given);
+        slurm_die("SLURM_UMASK: '%s' is not an octal mask", given);
     unsetenv("SLURM_UMASK"); /* the job's steps follow the script */
     set_variable(UMASK_VARIABLE, "%04o", (unsigned)mask);
 }
@@ -149,7 +143,7 @@ static void export_limits(void)
 {
     for (char **name = split_list(inheritance.limits ? inheritance.limits : "ALL", ","); *name; name++)
         if (strcasecmp(*name, "NONE") != 0 && !inherited_store_limit(strcasecmp(*name, "ALL") == 0 ? NULL : *name))
-            slurm_warn("warning: --propagate: there is no limit named %s", *name);
+            slurm_die("--propagate: there is no limit named %s", *name);
 }
 
 void request_export(void)

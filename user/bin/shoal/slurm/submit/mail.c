@@ -1,4 +1,4 @@
-/* --mail-type and --mail-user. Earlier releases accepted any value, so one that cannot be used is only a warning. */
+/* --mail-type and --mail-user. */
 #include "submit.h"
 
 #include <control/mail.h>
@@ -11,10 +11,9 @@ static uint32_t read_types(const char *list)
         bool has_none = false;
         for (char **name = split_list(*use, ", "); *name; name++) {
             uint32_t own = 0;
-            if (sched_mail_types_read(*name, &own))
-                has_none |= !own;
-            else
-                slurm_warn("warning: --mail-type=%s has no effect: there is no such type", *name);
+            if (!sched_mail_types_read(*name, &own))
+                slurm_die("Invalid --mail-type specification: %s", *name);
+            has_none |= !own;
             types |= own;
         }
         if (has_none)
@@ -50,11 +49,8 @@ void mail_translate(struct sched_draft *draft)
         return;
     }
     const bool has_users = request.mail_users && request.mail_users[0] && !sched_draft_has(draft, "mail-user");
-    if (has_users && !sched_mail_users_are_valid(request.mail_users)) {
-        slurm_warn("warning: no mail is sent: --mail-user takes up to %u addresses with commas between them",
-                   MAIL_RECIPIENTS_MAX);
-        return;
-    }
+    if (has_users && !sched_mail_users_are_valid(request.mail_users))
+        slurm_die("--mail-user takes up to %u addresses with commas between them", MAIL_RECIPIENTS_MAX);
     if (has_users)
         draft_set(draft, "mail-user", "%s", request.mail_users);
     const uint32_t types = request.mail_types ? read_types(request.mail_types) : 0;

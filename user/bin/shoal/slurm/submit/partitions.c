@@ -62,7 +62,7 @@ const char *slurm_partition_on(const char *names, uint32_t node)
     return names;
 }
 
-/* Leaves out later names that do not exist, as release 0.4 did. NULL: `all` is among them. */
+/* Refuses a name that does not exist. NULL: `all` is among them. */
 static const char *existing(char **list, struct node_set *nodes_out)
 {
     const char *names = NULL;
@@ -70,8 +70,8 @@ static const char *existing(char **list, struct node_set *nodes_out)
     for (*nodes_out = (struct node_set){0}; *list; list++) {
         const struct slurm_partition *partition = find(slurm_partitions(), *list);
         if (!partition) {
-            slurm_warn("warning: there is no partition %s", *list);
-            continue;
+            slurm_error("invalid partition specified: %s", *list);
+            slurm_submission_fails("Invalid partition name specified");
         }
         names = names ? text_of("%s,%s", names, *list) : *list;
         has_all |= !partition->defined;
@@ -88,11 +88,7 @@ struct node_set slurm_partition_choose(struct sched_draft *draft, const char *na
     char **list = split_list(names ? names : "", ",");
     const struct slurm_partition *first = find(slurm_partitions(), list[0]);
     struct node_set nodes;
-    if (list[0] && !first) {
-        slurm_error("invalid partition specified: %s", list[0]);
-        slurm_submission_fails("Invalid partition name specified");
-    }
-    if (!first)
+    if (!list[0] && !first)
         return *slurm_nodes();
     if (list[0] && list[1] && !slurm_has_full_queueing()) {
         slurm_warn("warning: until `upgrade finalize`, a job waits in one partition; it is %s", list[0]);

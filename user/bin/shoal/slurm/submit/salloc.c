@@ -64,7 +64,7 @@ static bool read_kill(struct cli_parser *p, const struct cli_option *option, con
 {
     kill_signal = value ? (int)slurm_signal_number(value) : 0;
     if (value && !kill_signal)
-        slurm_warn("warning: --kill-command has no effect: there is no signal %s", value);
+        slurm_die("--kill-command: there is no signal %s", value);
     return true;
 }
 

@@ -187,18 +187,17 @@ void request_add_begin(struct sched_draft *draft, const char *text)
         draft_set(draft, "begin", "now");
 }
 
-/* Release 0.5 accepted any value, so none is refused. */
 static void add_min_time(struct sched_draft *draft)
 {
     uint64_t minutes;
     if (!slurm_read_limit(min_time, &minutes) || minutes > UINT32_MAX / 60)
-        slurm_warn("warning: --time-min has no effect: '%s' is not a valid time", min_time);
+        slurm_die("Invalid --time-min specification: %s", min_time);
     else if (draft->spec.timeout_ms && minutes * 60000 > draft->spec.timeout_ms)
-        slurm_warn("warning: --time-min has no effect: it is above --time");
+        slurm_die("--time-min is above --time");
     else if (!slurm_has_ranges())
         slurm_warn("warning: --time-min has no effect until `upgrade finalize`");
     else if (deadline && !draft->spec.timeout_ms && time(NULL) + (time_t)minutes * 60 >= deadline_of(deadline))
-        slurm_warn("warning: --time-min has no effect: it ends after --deadline");
+        slurm_die("--time-min ends after --deadline");
     else if (minutes && draft->spec.restart != JOB_RESTART_ALWAYS)
         draft_set(draft, "min-timeout", "%llum", (unsigned long long)minutes);
 }
