@@ -1,5 +1,5 @@
-/* Settings that parse, but that cannot do what their author meant. Earlier releases accepted them, so they only warn.
- */
+/* Settings that parse, but that cannot do what their author meant. They stop no boot, but the tools refuse an address
+ * that cannot work. */
 #include <base/config.h>
 #include <base/mem.h>
 
@@ -91,9 +91,17 @@ static const char *cluster_address_fault(const struct config *c)
         return host_fault(address, 0);
     if (address == own)
         return "the cluster address must differ from every node's `address`";
-    if ((address ^ own) & ~host_mask)
-        return "the cluster address is outside the subnet of `address`, so this node cannot hold it";
-    return host_fault(address, host_mask);
+    return host_fault(address, (address ^ own) & ~host_mask ? 0 : host_mask);
+}
+
+/* Nodes in another subnet may hold it. */
+static const char *cluster_subnet_fault(const struct config *c)
+{
+    const char *text = config_value(c, "cluster_address");
+    uint32_t own, host_mask;
+    if (!text || !fixed_address(c, &own, &host_mask) || !((take_ipv4(&text) ^ own) & ~host_mask))
+        return NULL;
+    return "the cluster address is outside the subnet of `address`, so this node cannot hold it";
 }
 
 static const char *gateway_fault(const struct config *c)
@@ -120,15 +128,25 @@ static const char *watchdog_fault(const struct config *c)
     return is_alone ? "the watchdog is off; add `watchdog = auto`" : NULL;
 }
 
+const char *config_address_fault(const struct config *c, uint32_t *line_out)
+{
+    const char *own = address_fault(c);
+    *line_out = config_line(c, own ? "address" : "cluster_address");
+    return own ? own : cluster_address_fault(c);
+}
+
 void config_warnings(const struct config *c, void (*warn)(void *context, uint32_t line, const char *text),
                      void *context)
 {
     const struct {
         const char *key, *fault;
-    } checks[] = {
-        {"node", name_fault(c)},           {"address", address_fault(c)},
-        {"gateway", gateway_fault(c)},     {"cluster_address", cluster_address_fault(c)},
-        {"watchdog_s", watchdog_fault(c)}, {config_value(c, "lease_ms") ? "lease_ms" : "election_ms", lease_fault(c)}};
+    } checks[] = {{"node", name_fault(c)},
+                  {"address", address_fault(c)},
+                  {"gateway", gateway_fault(c)},
+                  {"cluster_address", cluster_address_fault(c)},
+                  {"cluster_address", cluster_subnet_fault(c)},
+                  {"watchdog_s", watchdog_fault(c)},
+                  {config_value(c, "lease_ms") ? "lease_ms" : "election_ms", lease_fault(c)}};
     for (size_t i = 0; i < sizeof checks / sizeof checks[0]; i++)
         if (checks[i].fault)
             warn(context, config_line(c, checks[i].key), checks[i].fault);

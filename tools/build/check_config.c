@@ -54,6 +54,12 @@ static int check_config(const char *path, const char *text, size_t bytes)
     }
     if (conflict(&config))
         return fail(path, conflict(&config));
+    uint32_t line;
+    const char *fault = config_address_fault(&config, &line);
+    if (fault) {
+        fprintf(stderr, "%s:%u: %s\n", path, line, fault);
+        return 1;
+    }
     config_warnings(&config, warn, (void *)(uintptr_t)path);
     for (uint32_t place = 0; config_at(&config, place, &key, &value); place++) {
         if (config_replaced_line(&config, key))

@@ -101,12 +101,18 @@ def test_a_dropped_ssh_key_line_gets_a_warning(check, second, warns):
 
 
 @pytest.mark.parametrize("line, cause", [
-    ("node = all", "every node"), ("node = 2", "as a node number"), ("address = 10.0.0.0/24", "address of the subnet"),
-    ("address = 10.0.0.255/24", "broadcast"), ("address = 127.0.0.1/8", "loopback"),
+    ("node = all", "every node"), ("node = 2", "as a node number"),
     ("lease_ms = 2000\nelection_ms = 20000", "below election_ms"), ("election_ms = 20000", "below election_ms")])
 def test_a_doubtful_setting_warns_with_its_line(check, line, cause):
     done = check(f"cluster = a\n{line}\n")
     assert done.returncode == 0 and ":2: warning: " in done.stderr and cause in done.stderr
+
+
+@pytest.mark.parametrize("address, cause", [
+    ("10.0.0.0/24", "address of the subnet"), ("10.0.0.255/24", "broadcast"), ("127.0.0.1/8", "loopback")])
+def test_an_impossible_address_is_refused_with_its_line(check, address, cause):
+    done = check(f"cluster = a\naddress = {address}\n")
+    assert done.returncode == 1 and ":2: " in done.stderr and cause in done.stderr
 
 
 def test_ntp_and_syslog_can_be_off(check):
@@ -127,6 +133,7 @@ def test_no_break_spaces_are_spaces_except_in_a_command(check):
 @pytest.mark.parametrize("own, shared, warning", [
     ("10.0.0.5/25", "10.0.0.100", ""), ("dhcp", "10.0.0.255", ""), ("10.0.0.5/25", "10.0.0.200", "outside the subnet"),
     ("10.0.0.5/25", "10.0.0.5", "must differ"), ("10.0.0.5/25", "10.0.0.127", "broadcast"), ("dhcp", "224.0.0.1", "multicast")])
-def test_a_cluster_address_that_cannot_work_warns(check, own, shared, warning):
+def test_a_cluster_address_that_cannot_work_is_named(check, own, shared, warning):
     done = check(f"address = {own}\ncluster_address = {shared}\n")
-    assert done.returncode == 0 and warning in done.stderr and bool(done.stderr) == bool(warning)
+    assert done.returncode == (0 if warning in ("", "outside the subnet") else 1)
+    assert warning in done.stderr and bool(done.stderr) == bool(warning)

@@ -38,6 +38,8 @@ bool config_at(const struct config *c, uint32_t place, const char **key_out, con
 /* True if `word` is one of the words of a list separated by commas or blanks. */
 bool config_word(const char *list, const char *word);
 
+/* Why `address` or `cluster_address` cannot work, and its line; or NULL. */
+const char *config_address_fault(const struct config *c, uint32_t *line_out);
 /* Calls `warn` for each setting that is valid but probably not meant. */
 void config_warnings(const struct config *c, void (*warn)(void *context, uint32_t line, const char *text),
                      void *context);
