@@ -89,7 +89,8 @@ def test_exclusive_steps_wait_for_cpus(sh):
     await_text(sh, job, "step creation temporarily disabled", 3)
     await_text(sh, job, "begin", 2)
     assert "nodes are busy" in sh(f"SLURM_EXIT_IMMEDIATE=7 srun --jobid {job} -n1 --exact -I true", status=7)
-    assert sh(f"srun --jobid {job} -n1 echo plain; srun --jobid {job} -n1 --exact --overlap echo beside") == "plain\nbeside\n"
+    assert "nodes are busy" in sh(f"srun --jobid {job} -n1 -I true", status=1)
+    assert sh(f"srun --jobid {job} -n1 --overlap echo beside") == "beside\n"
     sh("touch /data/cpus.stop")
     text = output(sh, job)
     assert text.count("begin") == 5 and text.count("nested") == 2
@@ -141,7 +142,7 @@ def test_a_killed_srun_frees_its_cpus_and_leaves_no_process(sh, nodes):
 def test_signals_reach_steps_and_spare_their_pipeline(sh, nodes):
     task = shlex.quote('trap "" USR1; sleep 999 & trap "echo saved$SLURM_STEP_ID" USR1; echo ready; while :; do wait; done')
     job = submit(sh, f"-N{nodes}",
-                 f"for i in 1 2; do {{ trap : TERM; srun sh -c {task}; echo status $?; }} | tee log & done; wait")
+                 f"for i in 1 2; do {{ trap : TERM; srun --overlap sh -c {task}; echo status $?; }} | tee log & done; wait")
     await_text(sh, job, "ready", 2 * nodes)
     sh(f"scancel -s USR1 {job}")
     await_text(sh, job, "saved", 2 * nodes)

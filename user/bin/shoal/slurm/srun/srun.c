@@ -180,8 +180,7 @@ static int test_allocation(const char *name)
     return 0;
 }
 
-/* Only steps that ask for CPUs of their own hold any or wait for them. Scripts of release 0.4 rely on the others
- * running at the same time. A step within one that holds CPUs would wait for its own parent. */
+/* A step within one that holds CPUs would wait for its own parent, so it overlaps. */
 static void limit_step(void)
 {
     const char *job = getenv("SLURM_JOB_ID"), *holder = getenv(HOLDER_VARIABLE);
@@ -190,7 +189,7 @@ static void limit_step(void)
         slurm_die("Invalid --time specification");
     step.limit_minutes = (uint32_t)minutes;
     srun.is_exact |= request.is_exclusive;
-    step.holds_cpus = srun.is_exact && !srun.overlaps && !(holder && job && strcmp(holder, job) == 0);
+    step.holds_cpus = !srun.overlaps && !(holder && job && strcmp(holder, job) == 0);
     if (step.holds_cpus)
         set_variable(HOLDER_VARIABLE, "%s", job);
 }
