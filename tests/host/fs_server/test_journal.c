@@ -116,6 +116,21 @@ static void test_a_watched_task_loses_files_without_records_but_not_its_output(v
     check_text("/data/theirs", "3");
 }
 
+static void test_a_watched_task_stops_recording_a_shared_file(void)
+{
+    const uint64_t journal = 1ull << 32 | JOURNAL_OF_WATCHED;
+    OK(put(OLD, OPEN_CREATE, "old"));
+    OK(recovery_begin(data, NEVER, TASK, journal, 1, system_handle()));
+    caller_mark = (struct task_mark){.task = TASK, .journal = journal};
+    OK(put(OLD, OPEN_APPEND, " one"));
+    append_elsewhere();
+    OK(put(OLD, OPEN_APPEND, " two"));
+    OK(put(OLD, OPEN_APPEND, " three"));
+    mover_start(mover_undoes_attempt, options);
+    CHECK_STRING(mover_await(), "it has written to a file in /data together with another program");
+    check_text(OLD, "old one theirs two three");
+}
+
 static void test_what_is_taken_back_is_kept(void)
 {
     OK(put("/data/state", OPEN_CREATE, "1"));
@@ -863,6 +878,7 @@ static void test_a_copy_of_0_3_that_does_not_fit_is_not_begun(void)
 int main(void)
 {
     TEST(test_a_watched_task_loses_files_without_records_but_not_its_output);
+    TEST(test_a_watched_task_stops_recording_a_shared_file);
     TEST(test_what_is_taken_back_is_kept);
     TEST(test_a_new_unnamed_file_is_not_copied);
     TEST(test_unnamed_files_lose_their_new_names);

@@ -9,7 +9,8 @@ struct file;
 struct claim_attempts {
     uint64_t digest;
     struct tenure tenure;
-    uint32_t count; /* of those that have claimed the inode */
+    uint32_t count;  /* of those that have claimed the inode */
+    bool is_retried; /* one of them has tried to */
 };
 
 struct journaling {

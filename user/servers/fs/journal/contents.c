@@ -196,6 +196,15 @@ static err_t drop_removed_name(struct fs *fs, struct inode *inode)
     return E_OK;
 }
 
+/* No undo is possible then, and the elements of an array that share a file would claim it for every commit. */
+static bool watched_task_claims_again(struct journal *j, uint64_t inode)
+{
+    uint64_t *known = &j->claimed[inode % (sizeof j->claimed / sizeof *j->claimed)];
+    const bool is_known = *known == inode;
+    *known = inode;
+    return is_known && journal_is_of_watched(j->number);
+}
+
 static err_t record_attempt(struct journal *j, struct file *file, const struct inode *next, bool writes,
                             struct claim_attempts *attempts)
 {
@@ -206,8 +215,9 @@ static err_t record_attempt(struct journal *j, struct file *file, const struct i
     if (attempts->tenure.journal && attempts->digest == digest)
         return E_OK;
     if (inode_tenure(&file->inode).journal != j->inode) {
-        if (attempts->count == CLAIMS_MAX)
+        if (attempts->count == CLAIMS_MAX || (!attempts->is_retried && watched_task_claims_again(j, file->id)))
             return journal_abandon(j, "written to a file in /data together with another program");
+        attempts->is_retried = true;
         if (j->number & JOURNAL_OF_JOB && claimed.fields.header.type == FILE_REGULAR)
             TRY(drop_removed_name(file->fs, &claimed));
         TRY(require_current(file)); /* last, so that a name that has just changed is not dropped */

@@ -53,6 +53,12 @@ static struct journal *find(const struct fs *fs, struct writer writer)
     return j;
 }
 
+bool journal_is_known_abandoned(const struct fs *fs, struct writer writer)
+{
+    const struct journal *j = find(fs, writer);
+    return j && j->state == JOURNAL_ABANDONED;
+}
+
 /* Returns what the task's earlier journal keeps. */
 static uint64_t forget_old(struct fs *fs, uint64_t task)
 {

@@ -34,6 +34,7 @@ struct journal {
     struct change_links links; /* of a watched task: the ids that its changes get */
     uint64_t next_link;
     uint64_t creating_in[16]; /* some directories that it has a CHANGE_CREATING with `links` for */
+    uint64_t claimed[16];     /* of a watched task: some inodes whose contents it has claimed */
     uint64_t locked[16];      /* some inodes that it has a CHANGE_LOCKED for */
 };
 
@@ -49,6 +50,7 @@ struct batch {
 
 /* As recovery.begin. */
 err_t journal_begin(struct fs *fs, struct writer writer, uint32_t attempt);
+bool journal_is_known_abandoned(const struct fs *fs, struct writer writer); /* it does not block */
 /* For a change that is about to be made. NULL: it needs no record. journal_leave() accepts that too. */
 err_t journal_enter(struct fs *fs, struct writer writer, struct journal **journal);
 void journal_leave(struct journal *j);

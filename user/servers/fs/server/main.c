@@ -1,4 +1,5 @@
 /* Starts the file server, and has what the handlers of its requests share. */
+#include "journal/journal.h"
 #include "server/core/core.h"
 #include "server/name_space.h"
 #include "server/network/channel.h"
@@ -47,6 +48,8 @@ err_t request_writer(const struct request *r, bool counts_as_change, struct writ
             return E_INTERRUPTED;
     }
     *writer = (struct writer){mark.task, mark.journal, 0};
+    if (journal_is_of_watched(mark.journal) && journal_is_known_abandoned(&the_fs, *writer))
+        writer->journal = 0; /* so that its writes can join those of other nodes again */
     if (mark.journal & JOURNAL_OF_JOB)
         writer->task = task_first_member(mark.task);
     return E_OK;
