@@ -12,13 +12,7 @@ bundle_firmware = $(foreach file,$(2),$(eval $(call BUNDLE_FILE,lib/firmware/$(f
 
 ifneq ($(and $(FIRMWARE),$(FIRMWARE_WANTED)),)
 FIRMWARE_FOUND := $(call firmware_in,$(FIRMWARE))
-# A folder that was made for release 0.6 may hold only the file that its driver for FastLinQ loaded.
-FIRMWARE_OUTDATED := $(wildcard $(FIRMWARE)/qed/qed_init_values-8.40.33.0.bin)
-$(if $(FIRMWARE_FOUND)$(FIRMWARE_OUTDATED),,$(error FIRMWARE=$(FIRMWARE) has none of these files: $(FIRMWARE_WANTED)))
-ifneq ($(FIRMWARE_OUTDATED),)
-$(if $(filter qed/%,$(FIRMWARE_FOUND))$(filter 1,$(DEBIAN_FIRMWARE)),,$(warning no driver loads $(FIRMWARE_OUTDATED) any more. \
-  FastLinQ NICs do not start without $(filter qed/%,$(FIRMWARE_WANTED)), which DEBIAN_FIRMWARE=1 adds))
-endif
+$(if $(FIRMWARE_FOUND),,$(error FIRMWARE=$(FIRMWARE) has none of these files: $(FIRMWARE_WANTED)))
 $(call bundle_firmware,$(FIRMWARE),$(FIRMWARE_FOUND))
 endif
 

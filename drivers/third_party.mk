@@ -1,14 +1,9 @@
 # Which builds have Linux's drivers and their firmware. Images for real machines do.
 dist release-files pxe-serve: export LINUX ?= 1
 
-# Up to release 0.6, DPDK=1 added the drivers for NICs that Linux's now serve, even with LINUX=0.
-ifeq ($(DPDK),1)
-override LINUX := 1
-endif
-
 # The PXE server serves each new image at once, so later builds must not drop the drivers or firmware that machines boot with.
 SERVED := $(BUILD)/served.mk
-$(eval $(subst DPDK ?=,LINUX ?=,$(file <$(SERVED))))
+$(eval $(file <$(SERVED)))
 .PHONY: remember-drivers
 pxe-serve: remember-drivers
 remember-drivers:

@@ -28,7 +28,7 @@ op spec 5 "A job's encoded specification"
   out bytes spec[3400]
   fail E_NOT_FOUND
 
-op wait 6 "Until the job has finished. Job 0, for job servers: until the allocations of the caller's node change"
+op wait 6 "Until the job has finished"
   in  u64 job
   fail E_NOT_FOUND, E_FULL
 

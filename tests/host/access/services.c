@@ -110,7 +110,7 @@ err_t control_overdue_each(struct control *c, control_overdue_visit *visit, void
 err_t control_saved_each(struct control *c, uint32_t most, control_saved_visit *visit, void *context) { visit(&(struct saved_job_row){.job = 7, .saved_s = 1800000060, .name = "sum", .obstacle = "rank 1: no"}, context); return called(c, " saved"); }
 err_t control_jobs_each(struct control *c, control_job_visit *visit, void *context) { visit(NULL, context); return called(c, " each"); }
 err_t control_images_write(struct control *c, struct json *j) { return row(j, called(c, "images")); }
-err_t control_nodes_write(struct control *c, struct json *j, enum control_dialect dialect, const struct node_set *only) { return row(j, only ? called(c, " nodes %u", node_set_next(only, 0)) : called(c, "nodes")); }
+err_t control_nodes_write(struct control *c, struct json *j, const struct node_set *only) { return row(j, only ? called(c, " nodes %u", node_set_next(only, 0)) : called(c, "nodes")); }
 err_t control_disks_write(struct control *c, struct json *j, const struct node_set *only) { return row(j, called(c, " disks %u", only ? node_set_next(only, 0) : 0)); }
 err_t control_node_set_parse(struct control *c, const char *text, struct node_set *set) { node_set_add(set, 1000); return called(c, "%s", text); }
 err_t control_node_disks_write(struct control *c, struct json *j, uint32_t node) { return row(j, E_OK); }

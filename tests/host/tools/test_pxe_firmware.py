@@ -97,22 +97,6 @@ def test_the_build_takes_the_files_of_its_drivers(tmp_path, settings, expected):
     assert set(done.stdout.split()) == {file.driver for file in firmware.table()}
 
 
-def test_a_folder_for_release_0_6_builds_and_names_the_new_file(tmp_path):
-    fill(tmp_path / "own", [OLD_QED], "own")
-    done, files = make(tmp_path, "LINUX=1", f"FIRMWARE={tmp_path}/own")
-    assert done.returncode == 0 and not files and f"do not start without {QED}" in done.stderr
-
-
-@pytest.mark.parametrize("settings, served, expected", [
-    ("DPDK=1 LINUX=0", "", "1"), ("DPDK=0 LINUX=1", "", "1"), ("DPDK=0", "", ""),
-    ("", "DPDK ?= 1", "1"), ("LINUX=0", "DPDK ?= 1", "0")], ids=range(5))
-def test_the_setting_dpdk_selects_linuxs_drivers(tmp_path, settings, served, expected):
-    (tmp_path / "served.mk").write_text(served)
-    rules = "include drivers/third_party.mk\nshow: ; @echo $(LINUX)\n"
-    assert subprocess.check_output(["make", "-s", "-f", "-", "show", f"BUILD={tmp_path}", *settings.split()], input=rules,
-                                   text=True, cwd=TOP, env={"PATH": os.environ["PATH"]}).strip() == expected
-
-
 @pytest.mark.parametrize("setting, cause", [("DEBIAN_FIRMWARE=1", "non-free-firmware (trixie) are not available from file:"),
                                             ("DEBIAN_FIRMWARE=yes", "expected 0 or 1"),
                                             ("FIRMWARE=tools", "has none of these files")], ids=range(3))

@@ -18,7 +18,8 @@ def reason(cluster):
 
 
 def test_any_node_can_be_inspected(joined):
-    joined.wait_until(lambda: output(joined, "nodes --json").count('"free_bytes"') == 3, "three load reports", HANG_S)
+    joined.wait_until(lambda: [row["free_bytes"] > 0 for row in json.loads(output(joined, "nodes --json"))] == [True] * 3,
+                      "three load reports", HANG_S)
     nodes = json.loads(output(joined, "nodes --json"))
     assert [(node["name"], node["state"], node["self"]) for node in nodes] == [(f"node{n}", "up", n == 1) for n in (1, 2, 3)]
     status = json.loads(output(joined, "status --json node2"))

@@ -159,7 +159,7 @@ static int show_nodes(const struct listing_format *format)
 {
     static struct control_versions versions;
     struct cluster_status status;
-    if (format->as_json && control_nodes_write(control(), &(struct json){.out = stdout}, CONTROL_COMMANDS, NULL))
+    if (format->as_json && control_nodes_write(control(), &(struct json){.out = stdout}, NULL))
         return fail("%s", control()->error);
     if (format->as_json)
         return 0;

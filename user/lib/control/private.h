@@ -54,7 +54,7 @@ err_t ranks_set_several(struct control *c, struct job_summary *job, const char *
 
 struct job_node_list;
 err_t policy_change_result(struct control *c, err_t err, const char *subject, const char *refusal);
-/* A list is empty if no scheduler runs, or one of an earlier release. */
+/* A list is empty if no scheduler runs. */
 err_t policy_list_result(err_t err);
 /* `all`, or names and numbers with commas. */
 err_t policy_read_nodes(struct control *c, const char *text, struct job_node_list *list_out);
@@ -108,7 +108,7 @@ struct control_submission {
         char hash[SCHED_HASH_CHARS + 1]; /* empty: it is read in place */
         bool is_temporary;               /* the submission has written the file, and removes it */
         bool keeps_path;                 /* the command names it by its own path, which then must show the copy */
-    } *inputs;
+    } * inputs;
 };
 
 /* Adds the command and the inputs of `source` to s->draft, which gets the text of any error. */

@@ -3,8 +3,7 @@
  *
  *   - Announcements are counted, and each connection begins with one. So none is missed while the connection lasts.
  *   - There is a *gap* while the connection is missing, or leads to an earlier scheduler than the elected one. During a
- *     gap the node watches the head key (watch.c).
- *   - A scheduler of release 0.6 or earlier announces only to a node that is waiting. That is a gap too. */
+ *     gap the node watches the head key (watch.c). */
 #include <os/job.h>
 
 #include "server.h"
@@ -62,9 +61,6 @@ static void follow_announcements(handle_t scheduler, uint64_t fence)
 {
     uint64_t seen = 0;
     err_t err = scheduler_announcement(scheduler, DEADLINE_NEVER, seen, &seen);
-    if (err == E_BAD_SYSCALL)
-        while (scheduler_wait(scheduler, DEADLINE_NEVER, 0) == E_OK)
-            os_signal(job_server.runner_events, RUNNER_ALLOCATIONS);
     os_mutex_lock(&lock);
     announcing_fence = err ? 0 : fence;
     os_mutex_unlock(&lock);

@@ -57,7 +57,7 @@ static int await_idle(uint32_t number, bool evicts)
         if (!node->tasks && (node->drained || now >= informed_at))
             return 0;
         if (evicts)
-            (void)control_node_evict(control(), number); /* a scheduler of release 0.2 cannot */
+            (void)control_node_evict(control(), number);
         const char *tasks = node->tasks == 1 ? "task" : "tasks";
         if (node->tasks && node->tasks != shown)
             fail("waiting for %u %s on %s%s", node->tasks, tasks, node->name, shown ? "" : "; see `placements`");

@@ -301,14 +301,6 @@ static bool survey(struct placement *p, const struct control_job_nodes *labelled
     return p->nodes;
 }
 
-/* A job server of release 0.6 or earlier knows only the first message. */
-static err_t balance(handle_t server, uint64_t deadline, const struct node_set *nodes, uint32_t *node_out)
-{
-    if (node_set_fits_mask(nodes))
-        return jobs_balance(server, deadline, nodes->words[0], node_out);
-    return jobs_balance_among(server, deadline, nodes, sizeof *nodes, node_out);
-}
-
 /* The node for the next program; 0: none has capacity. The job server breaks ties by load. */
 static uint32_t choose(struct placement *p)
 {
@@ -321,7 +313,7 @@ static uint32_t choose(struct placement *p)
         return 0;
     p->quorum = p->quorum &&
                 (server || !cluster_jobs_server(os_startup_handle(STARTUP_CLUSTER), deadline, 0, &server)) &&
-                !balance(server, deadline, &best, &node);
+                !jobs_balance_among(server, deadline, &best, sizeof best, &node);
     if (p->quorum)
         return node;
     node = node_set_next(&best, 0);

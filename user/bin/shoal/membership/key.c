@@ -91,34 +91,15 @@ static int ask_with_key(uint32_t act)
 
 /* ---- a change of all ---- */
 
-/* A kernel up to release 0.7 has only the words of CLUSTER_KEY_LOOK. They name at most 40 nodes of each kind. */
-static struct cluster_key_change change_of_released_kernel(const char *words)
-{
-    struct cluster_key_change change = {.generation = strtoul(words + strcspn(words, "0123456789"), NULL, 10),
-                                        .next_id = strstr(words, "no change in progress") ? 0 : UINT64_MAX};
-    uint32_t named = 0;
-    for (const char *at = strstr(words, "waits for "); at && *at && *at != '\n'; at++) {
-        if (strncmp(at, "node ", strlen("node ")) == 0)
-            named++;
-        if (strncmp(at, "(absent)", strlen("(absent)")) == 0)
-            change.awaited_absent++;
-    }
-    change.awaited_present = named - change.awaited_absent;
-    return change;
-}
-
 /* The words are in `text`, and are at least as new as the fields. */
 static int look(struct cluster_key_change *change_out)
 {
     uint32_t refused, length;
     const err_t err = cluster_key(cluster_handle(), os_deadline_ms(30000), CLUSTER_KEY_CHANGE, NULL, 0, &refused,
                                   change_out, sizeof *change_out, &length);
-    if (err && err != E_INVALID)
-        return fail("%s", words_for(err));
-    const int status = ask(CLUSTER_KEY_LOOK, NULL);
     if (err)
-        *change_out = change_of_released_kernel(text);
-    return status;
+        return fail("%s", words_for(err));
+    return ask(CLUSTER_KEY_LOOK, NULL);
 }
 
 /* The admin has the key before any node does. A node cannot know which key its boot source has by now, so after a power

@@ -82,7 +82,7 @@ static err_t cluster_result(struct control *c, const char *subject, err_t err)
     return E_OK;
 }
 
-err_t control_nodes_write(struct control *c, struct json *j, enum control_dialect dialect, const struct node_set *only)
+err_t control_nodes_write(struct control *c, struct json *j, const struct node_set *only)
 {
     struct control_nodes list = {0};
     struct control_versions versions = {0};
@@ -102,7 +102,7 @@ err_t control_nodes_write(struct control *c, struct json *j, enum control_dialec
         if (only && !node_set_has(only, n->node))
             continue;
         json_object(j, NULL);
-        control_node_json(j, n, dialect);
+        control_node_json(j, n);
         json_string(j, "version", control_version_text(control_versions_find(&versions, n->node), version));
         json_bool(j, "self", n->node == status.node);
         json_end(j);

@@ -57,12 +57,10 @@ void control_status_json(struct json *j, const char *key, const struct cluster_s
     json_end(j);
 }
 
-void control_node_json(struct json *j, const struct cluster_node *n, enum control_dialect dialect)
+void control_node_json(struct json *j, const struct cluster_node *n)
 {
-    const char *const states[] = {"unknown", "up", dialect == CONTROL_API ? "down" : "unreachable", "removed",
-                                  "refused"};
+    const char *const states[] = {"unknown", "up", "down", "removed", "refused"};
     const uint8_t *ip = (const uint8_t *)&n->ipv4; /* network order */
-    bool api = dialect == CONTROL_API;
     char address[16] = "";
     if (n->ipv4)
         snprintf(address, sizeof address, "%u.%u.%u.%u", ip[0], ip[1], ip[2], ip[3]);
@@ -74,14 +72,12 @@ void control_node_json(struct json *j, const struct cluster_node *n, enum contro
     json_bool(j, "durable", n->durable);
     json_bool(j, "log_failing", n->log_failing);
     json_bool(j, "drained", CLUSTER_NOTE_IS(n, CLUSTER_NOTE_DRAINED));
-    json_string(j, "address", n->ipv4 || api ? address : NULL);
+    json_string(j, "address", address);
     json_uint(j, "cpus", n->cpus);
     if (n->last_heard_ns != UINT64_MAX)
         json_uint(j, "last_heard_ms", n->last_heard_ns / 1000000);
-    if (n->free_bytes || api) {
-        json_uint(j, "free_bytes", n->free_bytes);
-        json_uint(j, "busy_percent", n->busy_percent);
-        json_uint(j, "processes", n->running);
-    }
+    json_uint(j, "free_bytes", n->free_bytes);
+    json_uint(j, "busy_percent", n->busy_percent);
+    json_uint(j, "processes", n->running);
     JSON_FIELD(j, "note", n->note);
 }

@@ -38,9 +38,7 @@ static err_t advance(struct control *c, uint32_t index, void *context)
     const err_t err = ask(c, node, round->step, &count, refusal);
     if (node)
         snprintf(name, sizeof name, "node %u", node);
-    if (err == E_BAD_SYSCALL && round->step == EVACUATION_BEGIN)
-        control_warn(c, "warning: %s runs an older release, which terminates the tasks that it cannot save", name);
-    if (err == E_BAD_SYSCALL || err == E_NOT_FOUND || err == E_NOT_SUPPORTED || err == E_GONE || err == E_DROPPED)
+    if (err == E_NOT_FOUND || err == E_NOT_SUPPORTED || err == E_GONE || err == E_DROPPED)
         return E_OK;
     if (err)
         return control_fail(c, E_CONFLICT, "cannot ask %s to save its tasks: %s", name, os_error_text(err));

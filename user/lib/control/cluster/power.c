@@ -58,7 +58,7 @@ static const struct cluster_node *row_if_up(const struct survey *s, uint32_t nod
     return n && n->state == CLUSTER_NODE_UP ? n : NULL;
 }
 
-/* A node counts as up while it stops its work, and for a moment after its end. Release 0.2 has no server to ask. */
+/* A node counts as up while it stops its work, and for a moment after its end. One without a server to ask stays. */
 static bool stays(const struct control *c, uint32_t node)
 {
     struct control_shutdown progress;
@@ -340,11 +340,7 @@ void control_power_end(struct control *c, struct control_power *p, bool was_requ
 err_t control_node_power(struct control *c, uint32_t node, enum cluster_power how)
 {
     char text[CONTROL_TEXT_BYTES];
-    err_t err = cluster_power(c->cluster, deadline_in(c, CALL_MS), node, how);
-    if (err == E_NOT_SUPPORTED && how == CLUSTER_POWER_REBOOT) /* release 0.2 can reboot, without stopping its work */
-        err = cluster_reboot(c->cluster, deadline_in(c, CALL_MS), node);
-    if (err == E_NOT_SUPPORTED)
-        return control_fail(c, E_CONFLICT, "node %u runs an older release; run the command on that node", node);
+    const err_t err = cluster_power(c->cluster, deadline_in(c, CALL_MS), node, how);
     if (err == E_NOT_DELIVERED)
         return control_fail(c, err, "node %u is down, cut off or no member; see `nodes`", node);
     if (err)

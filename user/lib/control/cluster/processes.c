@@ -240,8 +240,6 @@ static err_t send_signal(struct control *c, uint64_t id, uint32_t signal)
         err = process_signal(service, deadline_in(c, NODE_MS), pid_of_process(id), signal, SIGNAL_DETAIL(getpid(), 0));
     else
         err = E_NOT_FOUND;
-    if (err == E_BAD_SYSCALL && (signal == SIGTERM || signal == SIGKILL)) /* a node that runs an older release */
-        err = process_kill(service, deadline_in(c, NODE_MS), id, signal);
     os_handle_close(service);
     return err == E_NODE_BOUND ? E_NOT_FOUND : err; /* the serial is beyond the node's slice */
 }

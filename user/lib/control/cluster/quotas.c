@@ -43,7 +43,7 @@ err_t control_space_each(struct control *c, bool of_groups, control_space_visito
     if (err == E_AGAIN)
         return control_fail(c, E_NOT_DELIVERED, "the stores are still counting their files; try again later");
     if (err == E_IO)
-        return control_fail(c, err, "too many stores are down or run an earlier release; see `fs status`");
+        return control_fail(c, err, "too many stores are down; see `fs status`");
     if (err)
         return control_fail(c, err, "%s", control_storage_error_text(err));
     return E_OK;

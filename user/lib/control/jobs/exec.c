@@ -42,8 +42,6 @@ static err_t ask_node(struct control *c, const struct task_row *task, const char
 static const char *refusal_text(err_t err)
 {
     switch (err) {
-    case E_BAD_SYSCALL:
-        return "the node runs an older release";
     case E_AGAIN:
         return "the task is still starting, or being saved";
     case E_BUSY:

@@ -16,9 +16,8 @@ err_t control_samples_live(struct control *c, uint64_t job, uint32_t rank, uint3
     }
     if (!err && (bytes != sizeof *out || !series_is_valid(out)))
         err = E_BAD_MESSAGE;
-    const char *cause = err == E_BAD_SYSCALL ? "it runs an earlier release" : os_error_text(err);
     if (err)
-        return control_fail(c, err, "cannot read the task's usage on node %u: %s", node, cause);
+        return control_fail(c, err, "cannot read the task's usage on node %u: %s", node, os_error_text(err));
     return E_OK;
 }
 

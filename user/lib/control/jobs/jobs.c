@@ -20,20 +20,6 @@ err_t history_result(struct control *c, int error)
     return E_OK;
 }
 
-/* A scheduler of release 0.2 has no summaries. */
-static err_t summarize_row(struct control *c, const struct job_row *row, struct job_summary *job)
-{
-    struct control_spec stored;
-    uint32_t bytes = 0;
-    *job = (struct job_summary){.row = *row, .in_tables = true};
-    err_t err = SCHEDULER_CALL(c, spec, row->id, stored.encoded, sizeof stored.encoded, &bytes);
-    if (!err && sched_spec_decode(stored.encoded, bytes, &stored.spec)) {
-        job->token = stored.spec.token;
-        job->classes = stored.spec.classes;
-    }
-    return err;
-}
-
 struct name_search {
     struct history_query query;
     struct job_summary *job;
@@ -82,13 +68,8 @@ static err_t find_in_history(struct control *c, uint64_t id, const char *name, s
 
 static err_t find_summary(struct control *c, uint64_t id, const char *name, struct job_summary *job)
 {
-    struct job_row row;
     uint32_t bytes;
-    err_t err = SCHEDULER_CALL(c, summary, id, name, job, sizeof *job, &bytes);
-    if (err == E_BAD_SYSCALL) {
-        TRY(SCHEDULER_CALL(c, find, id, name, &row, sizeof row, &bytes));
-        return summarize_row(c, &row, job);
-    }
+    const err_t err = SCHEDULER_CALL(c, summary, id, name, job, sizeof *job, &bytes);
     if (err != E_NOT_FOUND || !c->scheduler)
         return err;
     return find_in_history(c, id, name, job);
@@ -170,14 +151,9 @@ err_t control_job_refresh(struct control *c, struct job_row *job, uint32_t wait_
     return err;
 }
 
-/* A scheduler up to release 0.7 says it only in the job's reason. */
 err_t control_job_is_hindered(struct control *c, const struct job_row *job, bool *is_hindered_out)
 {
-    const err_t err = SCHEDULER_CALL(c, is_hindered, job->id, is_hindered_out);
-    if (err != E_BAD_SYSCALL)
-        return err;
-    *is_hindered_out = strstr(job->reason, "/data") != NULL;
-    return E_OK;
+    return SCHEDULER_CALL(c, is_hindered, job->id, is_hindered_out);
 }
 
 err_t control_job_wait(struct control *c, struct job_row *job, uint64_t deadline)
@@ -260,28 +236,12 @@ err_t control_job_next(struct control *c, uint64_t after, struct job_row *job_ou
     return E_OK;
 }
 
-struct summarizer {
-    struct control *control;
-    control_summary_visit *visit;
-    void *context;
-};
-
-static void visit_summarized(const struct job_row *row, void *context)
-{
-    const struct summarizer *s = context;
-    struct job_summary job;
-    (void)summarize_row(s->control, row, &job); /* it may have been collected */
-    s->visit(&job, s->context);
-}
-
 err_t table_summaries_each(struct control *c, control_summary_visit *visit, void *context)
 {
     struct job_summary rows[SCHEDULER_SUMMARIES_ROWS_MAX / sizeof(struct job_summary)];
     uint32_t bytes = 0;
     for (uint64_t after = 0;;) {
         err_t err = SCHEDULER_CALL(c, summaries, after, rows, sizeof rows, &bytes);
-        if (err == E_BAD_SYSCALL && !after)
-            return control_jobs_each(c, visit_summarized, &(struct summarizer){c, visit, context});
         if (err || !bytes)
             return err == E_NOT_FOUND ? E_OK : err;
         for (uint32_t i = 0; i < bytes / sizeof rows[0]; after = rows[i++].row.id)
@@ -293,11 +253,7 @@ err_t control_tasks_from(struct control *c, uint64_t job, uint32_t first, contro
 {
     struct task_row rows[SCHEDULER_TASKS_ROWS_MAX / sizeof(struct task_row)];
     for (uint32_t rank = first, bytes = sizeof rows; bytes == sizeof rows;) {
-        err_t err = SCHEDULER_CALL(c, task_versions, job, rank, rows, sizeof rows, &bytes);
-        if (err == E_BAD_SYSCALL) /* a scheduler of release 0.2 */
-            err = SCHEDULER_CALL(c, tasks, job, rank, rows, sizeof rows, &bytes);
-        if (err)
-            return err;
+        TRY(SCHEDULER_CALL(c, task_versions, job, rank, rows, sizeof rows, &bytes));
         for (uint32_t i = 0; i < bytes / sizeof rows[0]; rank = rows[i++].rank + 1)
             visit(&rows[i], context);
     }
@@ -379,7 +335,7 @@ err_t control_job_scale(struct control *c, struct job_row *job, uint32_t count)
 #define FITS_PER_PAGE  (SCHEDULER_FITS_ROWS_MAX / sizeof(struct job_fit_row))
 #define NODES_PER_PAGE (SCHEDULER_ALL_NODES_ROWS_MAX / sizeof(struct job_node_row))
 
-/* Reads the page that follows fit->rows, which has space for it. Release 0.6 and earlier have only one. */
+/* Reads the page that follows fit->rows, which has space for it. */
 static err_t ask_fit(handle_t scheduler, uint64_t deadline, const struct control *c, uint64_t job,
                      const struct sched_spec *spec, struct control_fit *fit, uint32_t *bytes_out)
 {
@@ -389,11 +345,7 @@ static err_t ask_fit(handle_t scheduler, uint64_t deadline, const struct control
     uint32_t bytes = 0;
     if (spec)
         TRY(spec_send(link_of(c), spec, message, &bytes));
-    err_t err =
-        scheduler_fits(scheduler, deadline, job, after, message, bytes, fit->refusal, page, page_bytes, bytes_out);
-    if (err != E_BAD_SYSCALL || after)
-        return err;
-    return scheduler_explain(scheduler, deadline, job, message, bytes, fit->refusal, page, page_bytes, bytes_out);
+    return scheduler_fits(scheduler, deadline, job, after, message, bytes, fit->refusal, page, page_bytes, bytes_out);
 }
 
 static err_t explain(struct control *c, uint64_t job, const struct sched_spec *spec, struct control_fit *fit)
@@ -426,17 +378,6 @@ err_t control_spec_fit(struct control *c, const struct sched_spec *spec, struct 
     return explain(c, 0, spec, out);
 }
 
-/* Release 0.6 and earlier have only the second message. */
-static err_t ask_nodes(handle_t scheduler, uint64_t deadline, uint32_t after, struct job_node_row *page,
-                       uint32_t *bytes_out)
-{
-    const uint32_t bytes = NODES_PER_PAGE * sizeof *page;
-    const err_t err = scheduler_all_nodes(scheduler, deadline, after, page, bytes, bytes_out);
-    if (err != E_BAD_SYSCALL)
-        return err;
-    return scheduler_nodes(scheduler, deadline, after, page, bytes, bytes_out);
-}
-
 err_t control_job_nodes(struct control *c, enum job_intent intent, struct control_job_nodes *nodes)
 {
     c->intent = intent;
@@ -445,9 +386,8 @@ err_t control_job_nodes(struct control *c, enum job_intent intent, struct contro
         if (!GROW_ARRAY(&nodes->rows, nodes->count, NODES_PER_PAGE, realloc))
             return control_fail(c, E_NO_MEMORY, "out of memory");
         const uint32_t after = nodes->count ? nodes->rows[nodes->count - 1].node : 0;
-        const err_t err = CALL_ON_SCHEDULER(c, ask_nodes, after, nodes->rows + nodes->count, &bytes);
-        if (err)
-            return err;
+        TRY(SCHEDULER_CALL(c, all_nodes, after, nodes->rows + nodes->count, NODES_PER_PAGE * sizeof *nodes->rows,
+                           &bytes));
         count = bytes / sizeof *nodes->rows;
     }
     return E_OK;
@@ -457,7 +397,8 @@ bool control_job_node_is_known(struct control *c, uint32_t node)
 {
     struct job_node_row page[NODES_PER_PAGE];
     uint32_t bytes = 0;
-    return CALL_ON_SCHEDULER(c, ask_nodes, node - 1, page, &bytes) == E_OK && bytes > 0 && page[0].node == node;
+    return SCHEDULER_CALL(c, all_nodes, node - 1, page, sizeof page, &bytes) == E_OK && bytes > 0 &&
+           page[0].node == node;
 }
 
 static int compare_with_node(const void *number, const void *row)

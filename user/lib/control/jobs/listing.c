@@ -49,21 +49,12 @@ static bool visit_page(struct queue_walk *w, const uint8_t *page, uint32_t bytes
     return true;
 }
 
-static void visit_summary(const struct job_summary *job, void *context)
-{
-    const struct queue_walk *w = context;
-    if (job->row.id > w->after && !control_job_is_finished(&job->row))
-        w->visit(job, NULL, w->context);
-}
-
 err_t control_queue_each(struct control *c, control_queue_visit *visit, void *context)
 {
     uint8_t page[SCHEDULER_QUEUE_PAGE_MAX];
     for (struct queue_walk w = {visit, context, 0};;) {
         uint32_t bytes = 0;
         const err_t err = SCHEDULER_CALL(c, queue, w.after, page, sizeof page, &bytes);
-        if (err == E_BAD_SYSCALL) /* a scheduler of release 0.4 or earlier */
-            return table_summaries_each(c, visit_summary, &w);
         if (err || !bytes)
             return err == E_NOT_FOUND ? E_OK : err;
         if (!visit_page(&w, page, bytes))

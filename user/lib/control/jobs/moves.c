@@ -16,7 +16,7 @@ err_t control_moves_each(struct control *c, uint64_t job, bool *suspended_out, c
     for (uint32_t rank = 0, bytes = sizeof rows; bytes == sizeof rows;) {
         const err_t err = CALL_ON_SCHEDULER(c, moves_rows, job, rank, suspended_out, rows, sizeof rows, &bytes);
         if (err)
-            return err == E_NOT_FOUND || err == E_BAD_SYSCALL ? E_OK : err;
+            return err == E_NOT_FOUND ? E_OK : err;
         for (uint32_t i = 0; i < bytes / sizeof rows[0]; rank = rows[i++].rank + 1)
             visit(&rows[i], context);
     }
@@ -25,9 +25,8 @@ err_t control_moves_each(struct control *c, uint64_t job, bool *suspended_out, c
 
 static err_t result_of(struct control *c, const struct job_row *job, err_t err, const char *refusal)
 {
-    if (err == E_NOT_FOUND || err == E_BAD_SYSCALL) /* only the history has it, or the scheduler is of release 0.2 */
-        return scheduler_refusal(c, job->name,
-                                 err == E_NOT_FOUND ? "the job has finished" : "it was submitted without --movable");
+    if (err == E_NOT_FOUND) /* only the history has it */
+        return scheduler_refusal(c, job->name, "the job has finished");
     if (err)
         return err;
     return scheduler_refusal(c, job->name, refusal);

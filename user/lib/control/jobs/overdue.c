@@ -7,7 +7,7 @@
 
 #define PAGE_ROWS (sizeof((struct control_overdue){0}).rows / sizeof(struct overdue_row))
 
-/* A scheduler of an earlier release does not know, and a cluster without one has no jobs. */
+/* A cluster without a scheduler has no jobs. */
 static err_t read_page(struct control *c, struct control_overdue *o, uint64_t after)
 {
     uint32_t bytes = 0;
@@ -15,7 +15,7 @@ static err_t read_page(struct control *c, struct control_overdue *o, uint64_t af
     o->after = after;
     o->count = err ? 0 : bytes / (uint32_t)sizeof o->rows[0];
     o->last = o->count == PAGE_ROWS ? o->rows[o->count - 1].job : UINT64_MAX;
-    o->err = err == E_BAD_SYSCALL || err == E_NOT_FOUND ? E_OK : err;
+    o->err = err == E_NOT_FOUND ? E_OK : err;
     return o->err;
 }
 
@@ -41,13 +41,13 @@ uint32_t control_overdue_tasks(struct control *c, struct control_overdue *o, con
     return 0;
 }
 
-/* As read_page(), it finds none without a scheduler that knows. */
+/* As read_page(), it finds none without a scheduler. */
 static err_t read_saved(struct control *c, uint64_t after, struct saved_job_row *rows, uint32_t *count)
 {
     uint32_t bytes = 0;
     const err_t err = CALL_ON_SCHEDULER(c, moves_saved, after, *count, rows, *count * (uint32_t)sizeof *rows, &bytes);
     *count = err ? 0 : bytes / (uint32_t)sizeof *rows;
-    return err == E_BAD_SYSCALL || err == E_NOT_FOUND ? E_OK : err;
+    return err == E_NOT_FOUND ? E_OK : err;
 }
 
 err_t control_saved_each(struct control *c, uint32_t most, control_saved_visit *visit, void *context)

@@ -22,7 +22,7 @@ err_t policy_change_result(struct control *c, err_t err, const char *subject, co
 
 err_t policy_list_result(err_t err)
 {
-    return err == E_NOT_FOUND || err == E_BAD_SYSCALL ? E_OK : err;
+    return err == E_NOT_FOUND ? E_OK : err;
 }
 
 static_assert(CLUSTER_NODES_MAX <= JOB_LISTED_NODES_MAX, "a list holds every node once");
@@ -98,29 +98,10 @@ const char *control_group_text(struct control *c, uint32_t group, char text[CONT
     return text;
 }
 
-/* A scheduler of release 0.5 has only the row. */
-static err_t read_partition(struct control *c, uint32_t index, struct job_partition_plan *plan)
-{
-    uint32_t bytes;
-    const err_t err = SCHEDULER_CALL(c, partition_plan, index, plan, sizeof *plan, &bytes);
-    if (err != E_BAD_SYSCALL)
-        return err;
-    *plan = (struct job_partition_plan){0};
-    return SCHEDULER_CALL(c, partition, index, &plan->row, sizeof plan->row, &bytes);
-}
-
-/* A scheduler of release 0.6 or earlier has no groups, and its mask has all members. */
 static err_t read_with_members(struct control *c, uint32_t index, struct control_partition *p)
 {
-    p->groups.count = 0;
-    err_t err = SCHEDULER_CALL(c, partition_members, index, &p->plan, sizeof p->plan, NULL, &p->members,
-                               sizeof p->members, NULL, &p->groups, sizeof p->groups, NULL);
-    if (err == E_BAD_SYSCALL) {
-        err = read_partition(c, index, &p->plan);
-        if (!err)
-            p->members = (struct node_set){{p->plan.row.nodes}};
-    }
-    return err;
+    return SCHEDULER_CALL(c, partition_members, index, &p->plan, sizeof p->plan, NULL, &p->members, sizeof p->members,
+                          NULL, &p->groups, sizeof p->groups, NULL);
 }
 
 err_t control_partitions(struct control *c, struct control_partition **partitions_out, uint32_t *count)
@@ -249,22 +230,11 @@ static err_t apply_to_partition(struct control *c, const struct control_setting 
     return err;
 }
 
-static err_t store_plan(struct control *c, const struct job_partition_plan *plan, bool removes)
-{
-    char refusal[JOB_TEXT_MAX + 1] = "";
-    err_t err = SCHEDULER_CALL(c, set_partition_plan, plan, sizeof *plan, removes, refusal);
-    if (err == E_BAD_SYSCALL && plan->state == JOB_PARTITION_UP && !plan->nodes.is_listed)
-        err = SCHEDULER_CALL(c, set_partition, &plan->row, sizeof plan->row, removes, refusal);
-    return policy_change_result(c, err, plan->row.name, refusal);
-}
-
 static err_t store_partition(struct control *c, const struct control_partition *p)
 {
     char refusal[JOB_TEXT_MAX + 1] = "";
     const err_t err =
         SCHEDULER_CALL(c, set_partition_groups, &p->plan, sizeof p->plan, &p->groups, sizeof p->groups, refusal);
-    if (err == E_BAD_SYSCALL && !p->groups.count)
-        return store_plan(c, &p->plan, false);
     return policy_change_result(c, err, p->plan.row.name, refusal);
 }
 
@@ -282,14 +252,16 @@ err_t control_partition_set(struct control *c, const char *name, const struct co
 
 err_t control_partition_remove(struct control *c, const char *name)
 {
+    char refusal[JOB_TEXT_MAX + 1] = "";
     struct control_partition partition;
     bool exists;
-    const err_t err = find_partition(c, name, &partition, &exists);
+    err_t err = find_partition(c, name, &partition, &exists);
     if (!err && !exists)
         return control_fail(c, E_NOT_FOUND, "%s: no such partition; `job partitions` lists them", name);
     if (err)
         return err;
-    return store_plan(c, &partition.plan, true);
+    err = SCHEDULER_CALL(c, set_partition_plan, &partition.plan, sizeof partition.plan, true, refusal);
+    return policy_change_result(c, err, name, refusal);
 }
 
 static void partition_json(struct control *c, struct json *j, const struct control_partition *partition)

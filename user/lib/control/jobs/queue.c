@@ -37,10 +37,7 @@ err_t control_ranks_stop(struct control *c, struct job_row *job, const uint32_t 
     while (count && !err && !refusal[0]) {
         const uint32_t part = count < most ? count : most;
         err = SCHEDULER_CALL(c, stop_ranks, job->id, only_pending, ranks + count - part, part * sizeof *ranks, refusal);
-        if (err == E_BAD_SYSCALL) /* a scheduler of release 0.4 */
-            err = control_job_stop_rank(c, job, ranks[--count]);
-        else
-            count -= part;
+        count -= part;
     }
     if (err && err != E_NOT_FOUND)
         return err;
@@ -57,8 +54,6 @@ err_t ranks_set_several(struct control *c, struct job_summary *job, const char *
                             (unsigned)SCHEDULER_SET_RANKS_RANKS_MAX);
     const err_t err = SCHEDULER_CALL(c, set_ranks, job->row.id, which, values, JOB_RANK_SETTINGS * sizeof *values,
                                      ranks ? ranks : "", refusal);
-    if (err == E_BAD_SYSCALL)
-        return scheduler_refusal(c, job->row.name, "this needs a newer release; finish the upgrade first");
     return conclude(c, job, err, refusal);
 }
 
@@ -151,7 +146,7 @@ err_t control_job_signal(struct control *c, struct job_summary *job, uint32_t ra
         has_missed |= err == E_AGAIN;
         if (err && err != E_AGAIN)
             result = control_fail(c, E_CONFLICT, "%s: cannot signal its tasks on node %u: %s", job->row.name, node,
-                                  err == E_BAD_SYSCALL ? "it runs an older release" : os_error_text(err));
+                                  os_error_text(err));
     }
     if (result)
         return result;
@@ -164,7 +159,6 @@ err_t control_job_signal(struct control *c, struct job_summary *job, uint32_t ra
     return nothing_runs(c, &job->row, rank);
 }
 
-/* A scheduler of an earlier release does not know. */
 static void read_page(struct control *c, struct control_waits *w, uint64_t after)
 {
     uint32_t bytes = 0;
@@ -172,7 +166,7 @@ static void read_page(struct control *c, struct control_waits *w, uint64_t after
     w->after = after;
     w->count = err ? 0 : bytes / (uint32_t)sizeof w->rows[0];
     w->last = w->count == PAGE_ROWS ? w->rows[w->count - 1].job : UINT64_MAX;
-    w->err = err == E_BAD_SYSCALL || err == E_NOT_FOUND ? E_OK : err;
+    w->err = err == E_NOT_FOUND ? E_OK : err;
 }
 
 const struct job_wait_row *control_job_wait_row(struct control *c, struct control_waits *w, const struct job_row *job)

@@ -3,7 +3,6 @@
 
 #include "../private.h"
 
-/* A scheduler of release 0.6 or earlier has no higher nodes. */
 static void read_page(struct control *c, struct control_running_nodes *known, uint64_t after)
 {
     uint32_t bytes = 0;
@@ -11,7 +10,7 @@ static void read_page(struct control *c, struct control_running_nodes *known, ui
     known->after = after;
     known->count = err ? 0 : bytes / (uint32_t)sizeof known->rows[0];
     known->last = !err && bytes == sizeof known->rows ? known->rows[known->count - 1].job : UINT64_MAX;
-    known->err = err == E_BAD_SYSCALL ? E_OK : err;
+    known->err = err;
 }
 
 struct node_set control_running_nodes(struct control *c, struct control_running_nodes *known, const struct job_row *job)

@@ -30,8 +30,6 @@ static err_t start(struct control *c, uint64_t job, const struct control_stack_q
 
 static const char *refusal_text(struct control *c, uint32_t node, err_t err, char text[CONTROL_TEXT_BYTES])
 {
-    if (err == E_BAD_SYSCALL)
-        return "the node runs an older release";
     if (err == E_NOT_FOUND)
         return "its tasks are starting, moving or ending";
     if (err == E_UNKNOWN || err == E_TIMED_OUT)

@@ -126,19 +126,8 @@ struct live {
 static err_t read_live(struct reader *r, handle_t server, uint32_t allocation, uint64_t offset, struct live *l)
 {
     struct control *c = r->control;
-    err_t err = jobs_runs(server, deadline_in(c, CALL_MS), r->job.row.id, allocation, offset, c->cluster, &l->start,
-                          &l->more, l->runs, JOBS_RUNS_RUNS_MAX, &l->bytes);
-    if (err != E_BAD_SYSCALL)
-        return err;
-    /* A node of release 0.2 sends plain text. */
-    err = jobs_output(server, deadline_in(c, CALL_MS), r->job.row.id, allocation, offset, c->cluster, &l->start,
-                      l->runs + LOG_RUN_HEADER, JOBS_OUTPUT_DATA_MAX, &l->bytes);
-    l->more = l->bytes > LOG_RUN_MAX;
-    if (l->more)
-        l->bytes = LOG_RUN_MAX;
-    log_run_write(l->runs, (struct log_run){LOG_STDOUT, l->bytes});
-    l->bytes += LOG_RUN_HEADER;
-    return err;
+    return jobs_runs(server, deadline_in(c, CALL_MS), r->job.row.id, allocation, offset, c->cluster, &l->start,
+                     &l->more, l->runs, JOBS_RUNS_RUNS_MAX, &l->bytes);
 }
 
 static err_t print_live(struct reader *r, handle_t server, struct cursor *cursor, uint32_t allocation, bool *has_last)

@@ -31,8 +31,6 @@ static err_t fetch(handle_t scheduler, uint64_t deadline, const struct task_row 
     err_t err = E_OK;
     if (!bytes)
         err = scheduler_version(scheduler, deadline, job->id, version, job->encoded, sizeof job->encoded, &bytes);
-    if (err == E_BAD_SYSCALL) /* a scheduler of release 0.2 */
-        err = scheduler_spec(scheduler, deadline, job->id, job->encoded, sizeof job->encoded, &bytes);
     if (err == E_TOO_LONG) {
         err = spec_fetch((struct spec_link){scheduler, PART_MS, DEADLINE_NEVER}, job->id, version, &job->large, &bytes);
         deadline = os_deadline_ms(PART_MS);

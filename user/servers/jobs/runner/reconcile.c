@@ -226,18 +226,10 @@ struct answer {
 static err_t exchange(const struct task_news *news, uint32_t count, struct answer *a)
 {
     struct offered_spec *offered = &runner.offered;
-    struct task_report reports[NEWS_MAX];
-    err_t err =
-        scheduler_news(scheduler, os_deadline_ms(SYNC_MS), job_server.node, runner.fence, position, load.memory_bytes,
-                       load.saturated, news, count * (uint32_t)sizeof news[0], &position, &a->more, a->rows,
-                       sizeof a->rows, &a->bytes, offered->encoded, sizeof offered->encoded, &offered->bytes);
-    if (err != E_BAD_SYSCALL)
-        return err;
-    for (uint32_t i = 0; i < count; i++) /* for a scheduler of release 0.2 */
-        reports[i] = news[i].report;
-    return scheduler_sync(scheduler, os_deadline_ms(SYNC_MS), job_server.node, runner.fence, position, reports,
-                          count * (uint32_t)sizeof reports[0], &position, &a->more, a->rows, sizeof a->rows, &a->bytes,
-                          offered->encoded, sizeof offered->encoded, &offered->bytes);
+    return scheduler_news(scheduler, os_deadline_ms(SYNC_MS), job_server.node, runner.fence, position,
+                          load.memory_bytes, load.saturated, news, count * (uint32_t)sizeof news[0], &position,
+                          &a->more, a->rows, sizeof a->rows, &a->bytes, offered->encoded, sizeof offered->encoded,
+                          &offered->bytes);
 }
 
 /* One exchange, which blocks. Returns when the next is due. */

@@ -3,7 +3,6 @@
 
 static struct listener {
     handle_t reply;
-    bool counts; /* it has called `announcement`. A server of release 0.6 or earlier calls `wait` */
     uint64_t changes;
 } listeners[CLUSTER_NODES_MAX];
 
@@ -20,20 +19,12 @@ static struct listener *listener_of(const struct request *r)
     return node_number_is_valid(node) ? &listeners[node - 1] : NULL;
 }
 
-static err_t keep(struct listener *listener, struct request *r, bool counts)
+static err_t keep(struct listener *listener, struct request *r)
 {
     if (listener->reply)
         os_handle_close(listener->reply);
     listener->reply = request_keep(r);
-    listener->counts = counts;
     return REPLY_LATER;
-}
-
-err_t listener_add(struct request *r)
-{
-    if (!listener_of(r))
-        return E_INVALID;
-    return keep(listener_of(r), r, false);
 }
 
 err_t handle_announcement(struct request *r, const struct scheduler_announcement_in *in,
@@ -46,7 +37,7 @@ err_t handle_announcement(struct request *r, const struct scheduler_announcement
         return E_INVALID;
     *out = announcement_of(listener);
     if (out->next == in->seen)
-        return keep(listener, r, true);
+        return keep(listener, r);
     return E_OK;
 }
 
@@ -54,10 +45,8 @@ static void announce(struct listener *listener)
 {
     listener->changes++;
     const struct scheduler_announcement_out out = announcement_of(listener);
-    if (listener->reply && listener->counts)
+    if (listener->reply)
         scheduler_announcement_reply(listener->reply, E_OK, &out);
-    else if (listener->reply)
-        scheduler_wait_reply(listener->reply, E_OK, &(struct scheduler_wait_out){0});
     listener->reply = HANDLE_NONE;
 }
 

@@ -169,8 +169,6 @@ static err_t handle_flush(struct request *r, const struct scheduler_flush_in *in
 static err_t handle_wait(struct request *r, const struct scheduler_wait_in *in, struct scheduler_wait_out *out)
 {
     const struct sched_job *job = sched_find(sched, in->job);
-    if (!in->job && r->badge & CLUSTER_MAY_ADMIN)
-        return listener_add(r);
     if (!job)
         return E_NOT_FOUND;
     if (job->finished)

@@ -29,7 +29,6 @@ void timer_review(void);
 err_t waiter_add(struct request *r, uint64_t job);
 
 /* announce.c: a node's job server waits for changes of its allocations. */
-err_t listener_add(struct request *r);
 err_t handle_announcement(struct request *r, const struct scheduler_announcement_in *in,
                           struct scheduler_announcement_out *out);
 void listeners_tell(const struct node_set *nodes);

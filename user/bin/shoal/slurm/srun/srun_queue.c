@@ -5,7 +5,7 @@
  * 2. The pipe of the last waiter has the queue's name. A new waiter replaces it under the table's guard.
  * 3. A pipe keeps a name while it is open, since a checkpoint needs one.
  * 4. The queue only saves work, and the guard decides who gets CPUs. So a waiter that meets an error counts as first,
- *    as does one behind a killed waiter. An srun of release 0.5 does not use the queue.
+ *    as does one behind a killed waiter. A saved srun of release 0.5 does not use the queue.
  * 5. Each waiter writes a byte to its pipe every few seconds. One behind a silent waiter, which is probably stopped,
  *    counts as first too. */
 #include "srun.h"

@@ -32,14 +32,10 @@ void control_versions_json(struct json *j, const struct control_versions *v);
 /* Raises the cluster's format level to that of this node's image, and replaces the rows of `versions_out`. */
 err_t control_upgrade_finalize(struct control *c, struct control_versions *versions_out);
 
-/* Release 0.2's API describes a node that is not heard as "down" with an empty address and zero load. Its commands say
- * "unreachable", with a null address and no load. Both stay. */
-enum control_dialect { CONTROL_COMMANDS, CONTROL_API };
-
 /* Writes members into an open object. */
-void control_node_json(struct json *j, const struct cluster_node *n, enum control_dialect dialect);
+void control_node_json(struct json *j, const struct cluster_node *n);
 /* Writes the array of the nodes as this node sees them. Needs no quorum. `only` is NULL for all. */
-err_t control_nodes_write(struct control *c, struct json *j, enum control_dialect dialect, const struct node_set *only);
+err_t control_nodes_write(struct control *c, struct json *j, const struct node_set *only);
 
 /* By name or number. */
 err_t control_node_find(struct control *c, const char *word, uint32_t *node_out);

@@ -9,7 +9,7 @@ struct control_encryption {
     struct disk_encryption disks[NODE_DISKS_MAX]; /* by their number in the node's list */
 };
 
-/* Node 0 is this one. It fails for a node of an earlier release, and while the node's disks server is busy. */
+/* Node 0 is this one. It fails while the node's disks server is busy. */
 err_t control_encryption_read(const struct control *c, uint32_t node, struct control_encryption *out);
 
 /* Of a disk's partitions, the state that most needs the operator's attention. */

@@ -87,7 +87,7 @@ void api_nodes(struct exchange *x)
     struct node_set set = {0};
     const struct node_set *only;
     if (select_nodes(x, &set, &only))
-        controlled(x, control_nodes_write(&x->control, &x->json, CONTROL_API, only));
+        controlled(x, control_nodes_write(&x->control, &x->json, only));
 }
 
 void api_disks(struct exchange *x)

@@ -12,7 +12,7 @@ static const char *const deeds[] = {[REACH_CLIENT] = "served a client",
                                     [REACH_WORK] = "started work elsewhere"};
 #define DEEDS (sizeof deeds / sizeof deeds[0])
 
-/* Repeats the call until the scheduler has answered it. One of release 0.3 records nothing. */
+/* Repeats the call until the scheduler has answered it. */
 static bool exchange(const struct task *task, uint64_t journal, uint32_t kinds, uint32_t *since_out)
 {
     for (*since_out = 0;; pause_ms(RETRY_MS)) {
@@ -20,7 +20,7 @@ static bool exchange(const struct task *task, uint64_t journal, uint32_t kinds, 
         const err_t err = moves_reach(scheduler, os_deadline_ms(CALL_MS), job_server.node, runner.fence, task->row.job,
                                       task->row.allocation, journal, kinds, since_out);
         os_handle_close(scheduler);
-        if (!err || err == E_CONFLICT || err == E_BAD_SYSCALL)
+        if (!err || err == E_CONFLICT)
             return err != E_CONFLICT;
     }
 }
