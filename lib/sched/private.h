@@ -168,8 +168,7 @@ void kept_derive(struct sched_job *job);
 void kept_collect(struct sched *s, struct sched_job *job);
 void kept_review(struct sched *s, struct sched_job *job);
 /* False, with a refusal, if a started task could not continue after this update. */
-bool kept_admits(const struct sched *s, const struct sched_job *job, const struct sched_spec *spec,
-                 char refusal[JOB_TEXT_MAX + 1]);
+bool kept_admits(const struct sched_job *job, const struct sched_spec *spec, char refusal[JOB_TEXT_MAX + 1]);
 
 static inline uint8_t task_amended_flag(const struct sched_task *task)
 {
@@ -247,7 +246,7 @@ bool repeat_reason(const struct sched_job *job, char *to, uint32_t capacity);
 /* change.c. False, with a refusal, unless the job may have the dependencies of `spec`. */
 bool job_may_depend(const struct sched *s, const struct sched_job *job, const struct sched_spec *spec,
                     char refusal[JOB_TEXT_MAX + 1]);
-bool job_may_change(const struct sched *s, const struct sched_job *job, char refusal[JOB_TEXT_MAX + 1]);
+bool job_may_change(const struct sched_job *job, char refusal[JOB_TEXT_MAX + 1]);
 enum sched_hold hold_by(const struct sched_job *job, bool by_admin);
 /* The steps by which a job that is no service gets a new specification, while its started tasks keep theirs. */
 uint16_t job_unused_version(const struct sched_job *job);
@@ -256,14 +255,12 @@ bool job_may_adopt(const struct sched *s, const struct sched_job *job, const str
 void job_adopt_version(struct sched *s, struct sched_job *job, const struct sched_spec *spec);
 
 /* queue_shares.c */
-uint32_t queue_places(const struct sched *s);
 bool queue_lacks_bytes(const struct sched *s); /* for another small specification */
-bool queue_is_full_for(const struct sched *s, uint32_t classes);
 
 /* No other job fits, not even a finished one. */
 static inline bool jobs_are_full(const struct sched *s)
 {
-    return s->job_count >= queue_places(s) + SCHED_HISTORY_MAX;
+    return s->job_count >= SCHED_QUEUE_MAX + SCHED_HISTORY_MAX;
 }
 
 /* False, with a refusal, if one more unfinished job would exceed its owner's share of the queue. */
@@ -284,13 +281,6 @@ void job_finish_if_done(struct sched *s, struct sched_job *job);
 const struct sched_job *job_with_same_name(const struct sched *s, const struct sched_spec *spec);
 /* A rank that has not started gets an ended row. It counts as failed when its turn comes. */
 void stop_unstarted_rank(struct sched *s, struct sched_job *job, uint32_t rank);
-/* False, with a refusal, below LEVEL_RECOVERY. */
-bool level_allows_queueing(const struct sched *s, char refusal[JOB_TEXT_MAX + 1]);
-/* False, with a refusal, below LEVEL_PLANNING. */
-bool level_allows_planning(const struct sched *s, char refusal[JOB_TEXT_MAX + 1]);
-/* False, with a refusal, below SCHED_LEVEL_HISTORY. */
-bool level_allows(const struct sched *s, const char *what, char refusal[JOB_TEXT_MAX + 1]);
-bool has_level(const struct sched *s, uint32_t level, char refusal[JOB_TEXT_MAX + 1]);
 
 /* From then on it waits for other jobs only by rank. */
 static inline bool job_has_started(const struct sched_job *job)

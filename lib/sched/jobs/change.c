@@ -3,10 +3,9 @@
 
 #define ALL_RANKS UINT32_MAX
 
-bool job_may_change(const struct sched *s, const struct sched_job *job, char refusal[JOB_TEXT_MAX + 1])
+bool job_may_change(const struct sched_job *job, char refusal[JOB_TEXT_MAX + 1])
 {
-    if (!level_allows_queueing(s, refusal))
-        return false;
+    refusal[0] = 0;
     if (job->finished || job->stopped)
         REFUSE(refusal, "the job %s", job->finished ? "has finished" : "is stopping");
     else if (job->previous)
@@ -22,7 +21,7 @@ enum sched_hold hold_by(const struct sched_job *job, bool by_admin)
 void sched_hold(struct sched *s, struct sched_job *job, bool held, bool by_admin, char refusal[JOB_TEXT_MAX + 1])
 {
     DRAFT(d, s);
-    if (!job_may_change(s, job, refusal) || (held && !by_admin && job->spec.hold))
+    if (!job_may_change(job, refusal) || (held && !by_admin && job->spec.hold))
         return;
     if (!held && !by_admin && ranks_have_admin_hold(job, "")) {
         REFUSE(refusal, "an admin has held it, so only an admin can release it");
@@ -43,7 +42,7 @@ void sched_hold(struct sched *s, struct sched_job *job, bool held, bool by_admin
 void sched_requeue(struct sched *s, struct sched_job *job, uint32_t rank, uint32_t allocations,
                    char refusal[JOB_TEXT_MAX + 1])
 {
-    if (!job_may_change(s, job, refusal))
+    if (!job_may_change(job, refusal))
         return;
     if (rank != ALL_RANKS && job->spec.mpi) {
         REFUSE(refusal, "an MPI job can only be requeued as a whole");
@@ -145,7 +144,7 @@ static bool may_amend(const struct sched *s, const struct sched_job *job, const 
     else if (spec->deadline_s && job_pending(job) > job_saved_count(job)) /* an update must not cancel them */
         (void)deadline_admits(s, spec, refusal);
     return !refusal[0] && job_may_adopt(s, job, spec, by_admin, refusal) && job_may_depend(s, job, spec, refusal) &&
-           job_could_run(s, spec, refusal) && kept_admits(s, job, spec, refusal);
+           job_could_run(s, spec, refusal) && kept_admits(job, spec, refusal);
 }
 
 uint16_t job_unused_version(const struct sched_job *job)
@@ -214,7 +213,7 @@ void sched_amend(struct sched *s, struct sched_job *job, const struct sched_spec
     const bool is_admitted_anew = !sched_same_items(&job->spec, &spec, SCHED_PARTITION) ||
                                   (spec.timeout_ms != job->spec.timeout_ms && !(by_admin && spec.timeout_ms));
     DRAFT(full, s);
-    if (!job_may_change(s, job, refusal) || !draft_copy(&full, &spec, refusal) ||
+    if (!job_may_change(job, refusal) || !draft_copy(&full, &spec, refusal) ||
         (is_admitted_anew && !policy_apply(s, job, &spec, &full, refusal)) ||
         !ranks_carry_over(s, job, given, &full, refusal) || !carry_verdicts_over(s, job, &full, refusal) ||
         !owner_admits(s, &full.spec, refusal) || !may_amend(s, job, &full.spec, by_admin, refusal))

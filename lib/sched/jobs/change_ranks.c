@@ -10,15 +10,13 @@ struct request {
     char *refusal;
 };
 
-static bool may_name_ranks(const struct sched *s, const struct request *r, uint32_t which)
+static bool may_name_ranks(const struct request *r, uint32_t which)
 {
     const struct sched_job *job = r->job;
     const uint32_t count = sched_indices_count(r->ranks), last = count ? sched_rank_index(r->ranks, count - 1) : 0;
     const bool freezes = which >> JOB_RANK_FROZEN & 1;
     const bool suits_gang = !r->ranks[0] && !(which & ~(1u << JOB_RANK_FROZEN | 1u << JOB_RANK_HOLD));
-    if (s->level < LEVEL_RANK_SETTINGS)
-        REFUSE(r->refusal, "this needs a newer format level; finish the upgrade with `upgrade finalize`");
-    else if (which >> JOB_RANK_SETTINGS || (r->ranks[0] && !count))
+    if (which >> JOB_RANK_SETTINGS || (r->ranks[0] && !count))
         REFUSE(r->refusal, "invalid ranks or settings");
     else if (count && last >= job->count)
         REFUSE(r->refusal, "it has no rank %u: it has %u tasks", last, job->count);
@@ -83,8 +81,7 @@ static bool change(const struct sched *s, const struct request *r, struct sched_
     } else if (value && (setting == JOB_RANK_MEMORY || (setting == JOB_RANK_TIMEOUT && !r->by_admin))) {
         (void)admits_value(s, &r->job->spec, setting, value, r->refusal);
     }
-    if (!r->refusal[0] &&
-        (!sched_draft_change_ranks(d, &c) || (s->level < LEVEL_LARGE_JOBS && !sched_spec_is_small(&d->spec))))
+    if (!r->refusal[0] && !sched_draft_change_ranks(d, &c))
         REFUSE(r->refusal, "too many separate ranks have settings of their own; change a range, or the whole job");
     return !r->refusal[0];
 }
@@ -94,7 +91,7 @@ void sched_set_ranks(struct sched *s, struct sched_job *job, const char *ranks, 
 {
     const struct request r = {job, ranks, by_admin, refusal};
     DRAFT(d, s);
-    if (!job_may_change(s, job, refusal) || !may_name_ranks(s, &r, which))
+    if (!job_may_change(job, refusal) || !may_name_ranks(&r, which))
         return;
     if (!draft_copy(&d, &job->spec, refusal))
         return;

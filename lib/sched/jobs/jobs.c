@@ -3,32 +3,6 @@
 
 #define ENDED_ROWS_MAX 4096u /* finished jobs are collected early beyond this */
 
-bool level_allows(const struct sched *s, const char *what, char refusal[JOB_TEXT_MAX + 1])
-{
-    refusal[0] = 0;
-    if (s->level < SCHED_LEVEL_HISTORY)
-        REFUSE(refusal, "%s needs a newer format level; finish the upgrade with `upgrade finalize`", what);
-    return !refusal[0];
-}
-
-bool has_level(const struct sched *s, uint32_t level, char refusal[JOB_TEXT_MAX + 1])
-{
-    refusal[0] = 0;
-    if (s->level < level)
-        REFUSE(refusal, "this needs a newer format level; finish the upgrade with `upgrade finalize`");
-    return !refusal[0];
-}
-
-bool level_allows_queueing(const struct sched *s, char refusal[JOB_TEXT_MAX + 1])
-{
-    return has_level(s, LEVEL_RECOVERY, refusal);
-}
-
-bool level_allows_planning(const struct sched *s, char refusal[JOB_TEXT_MAX + 1])
-{
-    return has_level(s, LEVEL_PLANNING, refusal);
-}
-
 void job_finish_if_done(struct sched *s, struct sched_job *job)
 {
     if (job_has_placement(job) && !job->stopped)
@@ -100,7 +74,8 @@ void stop_unstarted_rank(struct sched *s, struct sched_job *job, uint32_t rank)
 
 void sched_stop_rank(struct sched *s, struct sched_job *job, uint32_t rank, char refusal[JOB_TEXT_MAX + 1])
 {
-    if (!level_allows(s, "stopping one rank", refusal) || job->finished || job->stopped)
+    refusal[0] = 0;
+    if (job->finished || job->stopped)
         return;
     struct sched_task *task = task_find(job, rank);
     if (rank >= job->count) {
@@ -273,13 +248,13 @@ static bool admits(const struct sched *s, const struct sched_spec *spec, char re
         if (sched_item_tag(item) == SCHED_CRON && !sched_cron_next(item, s->now_s))
             REFUSE(refusal, "invalid cron '%.70s'", item);
     }
-    if (sched_spec_level(spec) > SCHED_LEVEL_FIRST && sched_spec_level(spec) > s->level)
+    if (sched_spec_level(spec) > s->level)
         REFUSE(refusal, "an option of this job needs a newer format level; finish the upgrade with `upgrade finalize`");
     else if (same)
         REFUSE(refusal, "job %llu is named %s and has not finished", (unsigned long long)same->id, same->name);
-    else if (s->queue_count < queue_places(s) && jobs_are_full(s))
+    else if (s->queue_count < SCHED_QUEUE_MAX && jobs_are_full(s))
         REFUSE(refusal, "too many finished jobs wait to be stored in /data; free space there, or use `job remove`");
-    else if (queue_is_full_for(s, spec->classes))
+    else if (s->queue_count >= SCHED_QUEUE_MAX || queue_lacks_bytes(s))
         REFUSE(refusal, "the queue is full with %u jobs; submit many tasks as one job with -n", s->queue_count);
     return !refusal[0] && share_admits_job(s, spec, refusal) && spec_can_be_stored(s, spec, NULL, refusal) &&
            job_could_run(s, spec, refusal);
@@ -297,7 +272,7 @@ uint64_t sched_submit(struct sched *s, const struct sched_spec *given, char refu
     struct sched_spec copy = *given, *spec = &copy;
     spec->version = 0;
     spec->agents_secret = gang_secret(s, spec);
-    if (s->level >= SCHED_LEVEL_HISTORY && spec->restart == JOB_RESTART_ALWAYS && !spec->overlap)
+    if (spec->restart == JOB_RESTART_ALWAYS && !spec->overlap)
         spec->overlap = spec->movable ? SCHED_OVERLAP_NO : SCHED_OVERLAP_YES;
     refusal[0] = 0;
     for (uint32_t i = 0; spec->token && i < s->job_count; i++)

@@ -4,7 +4,7 @@
  *   - The rest is the job's: the time limit, the restart policy, the place in the queue, and which nodes it may use.
  *     While none of those nodes could restore it, it has its own constraints and partition again.
  *   - A kept specification is stored before its replacement, and deleted after the last row that needs it has changed.
- *   - A version that is not kept stands for the current one. Below LEVEL_KEPT_SPECS none is kept. */
+ *   - A version that is not kept stands for the current one. */
 #include "../private.h"
 
 static bool has_started(const struct sched_task *task)
@@ -62,8 +62,6 @@ void kept_keep_current(struct sched *s, struct sched_job *job)
 {
     bool is_needed = false;
     ASSERT(!job_is_service(job));
-    if (s->level < LEVEL_KEPT_SPECS)
-        return;
     for (struct sched_task *task = job->tasks; task; task = task->next) {
         if (!has_started(task) || kept_find(job, task->row.version))
             continue;
@@ -129,23 +127,7 @@ void kept_review(struct sched *s, struct sched_job *job)
     }
 }
 
-/* ---- below LEVEL_KEPT_SPECS ---- */
-
-static bool is_for_the_task(char tag)
-{
-    return tag != SCHED_AVOID && tag != SCHED_TITLE && tag != SCHED_NOTE && !sched_tag_is_dependency(tag);
-}
-
-static bool runs_alike(const struct sched_spec *a, const struct sched_spec *b)
-{
-    for (int tag = 'A'; tag <= 'z'; tag++)
-        if (is_for_the_task((char)tag) && !sched_same_items(a, b, (char)tag))
-            return false;
-    return same_reservation(a, b) && a->undo == b->undo;
-}
-
-bool kept_admits(const struct sched *s, const struct sched_job *job, const struct sched_spec *spec,
-                 char refusal[JOB_TEXT_MAX + 1])
+bool kept_admits(const struct sched_job *job, const struct sched_spec *spec, char refusal[JOB_TEXT_MAX + 1])
 {
     if (!sched_same_items(&job->spec, spec, SCHED_PORT) && (job->allocated || job_saved_count(job))) {
         REFUSE(refusal, "its ports cannot change while tasks hold them");
@@ -155,10 +137,5 @@ bool kept_admits(const struct sched *s, const struct sched_job *job, const struc
         REFUSE(refusal, "its licenses cannot change while tasks run or are saved");
         return false;
     }
-    if (s->level >= LEVEL_KEPT_SPECS || !job->spec.movable || runs_alike(&job->spec, spec))
-        return true;
-    if (job->allocated || job_saved_count(job))
-        REFUSE(refusal, "its tasks could not continue from a checkpoint after this change; finish the upgrade with "
-                        "`upgrade finalize` first");
-    return !refusal[0];
+    return true;
 }

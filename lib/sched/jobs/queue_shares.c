@@ -1,24 +1,12 @@
 /* The capacity of the queue, and each account's share of it: of its places, and of the bytes for small specifications.
- * Only unfinished jobs count for a share, because finished ones leave when space runs low.
- *
- * Below LEVEL_SHARES a scheduler of release 0.6 may take over, and it fails the jobs that do not fit its smaller queue.
- * So that release's limits apply as well until then. They are reached before the share of an account that is alone. */
+ * Only unfinished jobs count for a share, because finished ones leave when space runs low. */
 #include "../private.h"
 
 #include <base/shares.h>
 
-#define EARLIER_PLACES           10000u
-#define EARLIER_BYTES            (4u << 20)
-#define EARLIER_ACCOUNTS_PERCENT 90u /* of both; the rest stays free for the roles */
-
-uint32_t queue_places(const struct sched *s)
-{
-    return s->level >= LEVEL_SHARES ? SCHED_QUEUE_MAX : EARLIER_PLACES;
-}
-
 bool queue_lacks_bytes(const struct sched *s)
 {
-    return s->spec_bytes + JOB_SPEC_MAX > (s->level >= LEVEL_SHARES ? SCHED_SPEC_BYTES_MAX : EARLIER_BYTES);
+    return s->spec_bytes + JOB_SPEC_MAX > SCHED_SPEC_BYTES_MAX;
 }
 
 struct queue_use {
@@ -50,17 +38,6 @@ static struct queue_use use_of(const struct sched *s, uint32_t user)
         }
     }
     return use;
-}
-
-bool queue_is_full_for(const struct sched *s, uint32_t classes)
-{
-    if (s->queue_count >= queue_places(s) || queue_lacks_bytes(s))
-        return true;
-    if (s->level >= LEVEL_SHARES || !cluster_account(classes))
-        return false;
-    const uint32_t most_bytes = EARLIER_BYTES / 100 * EARLIER_ACCOUNTS_PERCENT;
-    return s->queue_count >= EARLIER_PLACES / 100 * EARLIER_ACCOUNTS_PERCENT ||
-           (s->spec_bytes > most_bytes && use_of(s, cluster_user(classes)).bytes.used > most_bytes);
 }
 
 static bool grants(uint32_t user, struct queue_use use, uint32_t jobs, uint32_t bytes)

@@ -71,7 +71,7 @@ struct sched_task *retry_start(struct sched *s, struct sched_job *job, uint32_t 
     struct sched_retry *retry = first_in_use(job);
     const uint32_t n = first_bit(retry);
     struct sched_task *task = task_find(job, retry->first + n);
-    retry->bits[n / 8] &= (uint8_t)~(1u << n % 8);
+    retry->bits[n / 8] &= (uint8_t) ~(1u << n % 8);
     job->requeued--;
     if (task) { /* only after damage: it is not queued twice */
         store_retry(s, job, retry, NULL);
@@ -137,8 +137,7 @@ static bool may_retry(const struct sched *s, const struct sched_job *job, char r
     const struct job_partition_row *closed = NULL;
     if (job->finished && !job->damage && partitions_exist(s, job->partition))
         closed = partition_closed_to(s, job->partition, cluster_user(job->spec.classes));
-    if (!level_allows(s, "`job retry`", refusal))
-        return false;
+    refusal[0] = 0;
     const struct sched_job *cause = job->failed_dependency ? sched_find(s, job->failed_dependency) : NULL;
     if (cause && (job->next_rank || !job->finished))
         REFUSE(refusal, "a dependency has stopped it; submit it again");
@@ -159,7 +158,7 @@ static bool may_retry(const struct sched *s, const struct sched_job *job, char r
         REFUSE(refusal, "its partition, %s, is no longer open to its owner; submit it again", closed->name);
     else if (same)
         REFUSE(refusal, "job %llu is named %s and has not finished", (unsigned long long)same->id, same->name);
-    else if (job->finished && s->queue_count >= queue_places(s))
+    else if (job->finished && s->queue_count >= SCHED_QUEUE_MAX)
         REFUSE(refusal, "the queue is full with %u jobs", s->queue_count);
     else if (job->finished)
         (void)share_admits_job(s, &job->spec, refusal);

@@ -219,8 +219,7 @@ void service_loaded(const struct sched *s, struct sched_job *job)
 static bool may_update(const struct sched *s, const struct sched_job *job, const struct sched_spec *spec,
                        char refusal[JOB_TEXT_MAX + 1])
 {
-    if (!level_allows(s, "updating a service", refusal))
-        return false;
+    refusal[0] = 0;
     if (!job_is_service(job) || job->spec.mpi)
         REFUSE(refusal, "it is not a service; `job retry` runs the failed ranks of a job again");
     else if (job->finished || job->stopped)

@@ -27,7 +27,7 @@ void task_place(struct sched *s, struct sched_task *task, uint32_t node, uint32_
     row->stop = TASK_STOP_NONE;
     task->placed_ms = task->job->progress_ms = s->now_ms;
     task->job->is_aging = task->job->keeps_turn = task->is_inherited = false;
-    task->stores_start = s->level >= LEVEL_TASK_STARTS && (task->move || task->job->count <= SCHED_SMALL_JOB);
+    task->stores_start = task->move || task->job->count <= SCHED_SMALL_JOB;
     repeat_place(s, task);
     task->ran_ms = 0;
     task->usage = (struct task_usage){0};

@@ -18,8 +18,7 @@
  * has arrived, and its move keeps its `target` until then. So whoever waits for a move gets what moves.c would have
  * given.
  *
- * A task that stays is saved through /data instead (moves.c). So is one without a node to go to, and any below
- * LEVEL_RECOVERY. */
+ * A task that stays is saved through /data instead (moves.c). So is one without a node to go to. */
 #include "../private.h"
 
 void direct_cancel(struct sched *s, struct sched_task *task)
@@ -67,7 +66,7 @@ static uint32_t choose_target(const struct sched *s, const struct sched_task *ta
 {
     struct sched_demand demand;
     const uint32_t target = target_of(task);
-    if (s->level < LEVEL_RECOVERY || !is_to_move(task))
+    if (!is_to_move(task))
         return 0;
     moves_demand(s, task, &demand);
     node_set_add(&demand.avoided, task->row.node);

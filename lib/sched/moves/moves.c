@@ -39,11 +39,11 @@ void moves_forget(struct move_row *move)
 
 /* ---- placement ---- */
 
-/* The high half covers only the features that programs can use. Nodes of release 0.4 and earlier lack it. */
+/* The high half covers only the features that programs can use. */
 static uint32_t digest_of(const struct sched *s, uint32_t node)
 {
     const uint64_t both = s->cpu_features[node - 1];
-    return (uint32_t)(s->level >= LEVEL_USABLE_FEATURES && both >> 32 ? both >> 32 : both);
+    return (uint32_t)(both >> 32 ? both >> 32 : both);
 }
 
 static bool has_digest(const struct sched *s, uint32_t node, uint32_t digest)
@@ -104,7 +104,6 @@ static bool was_cut_off(const struct sched_task *task)
                                              cause == TASK_NOT_RESTORED || ran_out_of_node_memory(&task->row));
 }
 
-/* Release 0.3 resumes only from a checkpoint. */
 bool moves_allocate(const struct sched *s, struct sched_task *task, uint32_t node)
 {
     struct move_row *move = &task->move->row;
@@ -118,7 +117,7 @@ bool moves_allocate(const struct sched *s, struct sched_task *task, uint32_t nod
         return members_resume(task->job->members);
     if (!move->checkpoint && !was_cut_off(task))
         reach_go_back(task->move, 0);
-    return move->checkpoint || (was_cut_off(task) && s->level >= LEVEL_RECOVERY);
+    return move->checkpoint || was_cut_off(task);
 }
 
 /* ---- the end of an allocation ---- */
@@ -132,9 +131,8 @@ bool moves_is_wanted(const struct sched_task *task)
 }
 
 /* A preemption alone queues a task again only if it has lost nothing by it. A node that has terminated the task reports
- * TASK_NOT_SAVED. One of release 0.4 does not, so while it can be a member, any end after MOVE_REFUSED counts as that.
- */
-static void settle_preemption(const struct sched *s, struct sched_task *task)
+ * TASK_NOT_SAVED. */
+static void settle_preemption(struct sched_task *task)
 {
     const struct move_row *move = &task->move->row;
     struct task_row *row = &task->row;
@@ -143,10 +141,6 @@ static void settle_preemption(const struct sched *s, struct sched_task *task)
         return;
     if (move->refused && !moves_is_wanted(task))
         return;
-    if (s->level <= LEVEL_RECOVERY && move->refused && row->cause < TASK_MOVED && row->cause != EXIT_NODE_LOST) {
-        row->cause = TASK_NOT_SAVED;
-        row->code = 0;
-    }
     row->stop = TASK_STOP_NONE;
 }
 
@@ -167,14 +161,14 @@ bool moves_continue(struct sched *s, struct sched_task *task, uint64_t *delay_ms
     struct task_row *row = &task->row;
     const bool was_resuming = row->flags & TASK_RESUMING, was_asked = row->cause == TASK_MOVED;
     if (row->stop == TASK_STOP_PREEMPT)
-        settle_preemption(s, task);
+        settle_preemption(task);
     const bool was_interrupted =
         row->cause == EXIT_NODE_LOST || row->cause == TASK_NOT_SAVED || row->stop == TASK_STOP_PREEMPT;
     const bool has_journal = task_spec(task)->checkpoint_ms;
     const bool resumes = move->exact || was_resuming || (has_journal && was_interrupted);
     const bool continues = moves_is_wanted(task) && row->cause != TASK_UNRESTORABLE && (resumes || was_asked);
     const bool has_failed = was_resuming && !was_asked && !was_interrupted;
-    row->flags &= (uint8_t)~(TASK_LEAVING | TASK_RESUMING);
+    row->flags &= (uint8_t) ~(TASK_LEAVING | TASK_RESUMING);
     if (has_failed)
         moves_note_failed_restore(task->move);
     else

@@ -1,8 +1,6 @@
 /* What a task with checkpoints has done that no undo takes back. Its node holds it until that is committed here, and
  * asks before it goes back to a checkpoint. Journals have the number of the checkpoint that they follow, or a higher
- * one, so the newest journal for each kind answers for every checkpoint. The members of a job have one such record.
- *
- * Below LEVEL_RECOVERY nothing is stored, so the next scheduler knows nothing. */
+ * one, so the newest journal for each kind answers for every checkpoint. The members of a job have one such record. */
 #include "../private.h"
 
 err_t sched_reach(struct sched *s, uint32_t node, uint64_t fence, uint64_t job, uint32_t allocation, uint64_t journal,
@@ -25,7 +23,7 @@ err_t sched_reach(struct sched *s, uint32_t node, uint64_t fence, uint64_t job, 
         if (*reached && *reached >= journal)
             *since_out |= 1u << kind;
     }
-    if (kinds && s->level >= LEVEL_RECOVERY)
+    if (kinds)
         store_task(s, task);
     return E_OK;
 }

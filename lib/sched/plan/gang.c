@@ -37,7 +37,7 @@ static struct gang survey(const struct sched_job *job)
  * other nodes. */
 static bool gets_agents(const struct sched *s, const struct sched_spec *spec)
 {
-    return spec->mpi && !spec->allocation && s->level >= LEVEL_STEP_AGENTS && spec->classes & CLUSTER_MAY_NODES;
+    return spec->mpi && !spec->allocation && spec->classes & CLUSTER_MAY_NODES;
 }
 
 /* The submitter has chosen it at random. */

@@ -338,8 +338,7 @@ bool license_load(struct sched *s, uint64_t id, const void *value, uint32_t byte
 void sched_set_license(struct sched *s, const char *name, uint32_t count, bool removes, char refusal[JOB_TEXT_MAX + 1])
 {
     const uint32_t same = index_of(s, name), index = same == NO_LICENSE && !removes ? index_of(s, "") : same;
-    if (!level_allows_planning(s, refusal))
-        return;
+    refusal[0] = 0;
     if (!sched_license_name_is_valid(name))
         REFUSE(refusal, "a license's name has up to %u letters, digits, '.', '_', '-' or '@', and is not `none`",
                JOB_LICENSE_NAME_MAX);

@@ -123,7 +123,7 @@ void owners_charge(struct sched *s)
         if (elapsed_ms >= MINUTE_MS)
             decay(owner, elapsed_ms);
         const uint64_t period_ms = s->queue_count ? STORE_MS : STORE_IDLE_MS;
-        if (owner->has_changed && s->level >= LEVEL_RECOVERY && s->now_ms - owner->stored_ms >= period_ms)
+        if (owner->has_changed && s->now_ms - owner->stored_ms >= period_ms)
             store_owner(s, owner);
         owner->used = owner->millicores = owner->memory_bytes = 0;
         owner->running = owner->running_batch = owner->jobs = 0;
@@ -204,8 +204,7 @@ bool owner_may_submit(const struct sched *s, uint32_t user, char refusal[JOB_TEX
 void sched_set_limits(struct sched *s, uint32_t user, uint32_t which, const uint64_t limits[JOB_LIMITS],
                       char refusal[JOB_TEXT_MAX + 1])
 {
-    if (!level_allows_queueing(s, refusal))
-        return;
+    refusal[0] = 0;
     if (!user_is_account(user) && user != OWNER_ADMIN && user != OWNER_USER_ROLE && user != JOB_OWNER_DEFAULT)
         REFUSE(refusal, "no such owner");
     struct sched_owner *owner = refusal[0] ? NULL : owner_get(s, user);

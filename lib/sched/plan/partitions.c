@@ -186,8 +186,7 @@ static struct job_partition_row *slot_for(struct sched *s, const char *name)
 static void set_partition(struct sched *s, const struct job_partition_row *row, const struct sched_partition_plan *plan,
                           bool removes, char refusal[JOB_TEXT_MAX + 1])
 {
-    if (!level_allows_queueing(s, refusal))
-        return;
+    refusal[0] = 0;
     if (!is_valid(row)) {
         REFUSE(refusal, "a partition's name has up to %u letters, digits, '.', '_' or '-'", JOB_PARTITION_NAME_MAX);
         return;
@@ -230,9 +229,7 @@ static void set_plan(struct sched *s, const struct job_partition_plan *given, co
         REFUSE(refusal, "its state is unknown");
     else if (groups->count > JOB_PARTITION_GROUPS)
         REFUSE(refusal, "a partition lists at most %u groups", JOB_PARTITION_GROUPS);
-    else if (node_list_from_message(s, &given->nodes, &plan.nodes, refusal) &&
-             (record_version(&plan) < PLAN_VERSION || level_allows_planning(s, refusal)) &&
-             (record_version(&plan) < GROUPS_VERSION || has_level(s, LEVEL_PARTITION_GROUPS, refusal)))
+    else if (node_list_from_message(s, &given->nodes, &plan.nodes, refusal))
         set_partition(s, &given->row, &plan, removes, refusal);
 }
 

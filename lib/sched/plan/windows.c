@@ -255,8 +255,8 @@ void sched_set_window(struct sched *s, const struct job_window_row *row, bool re
 {
     struct sched_window window = {.start_s = row->start_s, .end_s = row->end_s, .lead_s = row->lead_s};
     memcpy(window.name, row->name, sizeof window.name);
-    if (!level_allows_planning(s, refusal) || !is_valid(&window, refusal) ||
-        (!removes && !node_list_from_message(s, &row->nodes, &window.nodes, refusal)))
+    refusal[0] = 0;
+    if (!is_valid(&window, refusal) || (!removes && !node_list_from_message(s, &row->nodes, &window.nodes, refusal)))
         return;
     const uint32_t slot = slot_for(s, window.name);
     if (!removes && slot == JOB_WINDOWS_MAX)

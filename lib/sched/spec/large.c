@@ -79,7 +79,7 @@ static uint32_t kib(uint32_t bytes)
     return (bytes + 1023) >> 10;
 }
 
-bool sched_spec_fits(const struct sched_spec *spec, uint32_t level, char refusal[JOB_TEXT_MAX + 1])
+bool sched_spec_fits(const struct sched_spec *spec, char refusal[JOB_TEXT_MAX + 1])
 {
     uint32_t bytes[SCHED_KINDS] = {0}, inputs = 0, dependencies = 0;
     if (sched_spec_is_small(spec))
@@ -93,10 +93,6 @@ bool sched_spec_fits(const struct sched_spec *spec, uint32_t level, char refusal
         if (sched_tag_is_dependency(tag))
             dependencies++;
     }
-    if (level < LEVEL_LARGE_JOBS)
-        return REFUSE("the job exceeds %u bytes, mostly with its %s; that needs a newer format level, so finish the "
-                      "upgrade with `upgrade finalize`",
-                      SCHED_ITEMS_MAX, sched_kind_text(largest(bytes, 0, SCHED_KINDS - 1)));
     if (inputs > SCHED_INPUTS_MAX)
         return REFUSE("the job has %u inputs, and the limit is %u; pack them with tar", inputs, SCHED_INPUTS_MAX);
     if (dependencies > SCHED_DEPENDENCIES_MAX)

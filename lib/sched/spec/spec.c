@@ -187,14 +187,12 @@ static uint32_t level_of_tag(char tag)
     case SCHED_REQUIRE:
     case SCHED_AVOID:
     case SCHED_AFTER:
-        return SCHED_LEVEL_FIRST;
     case SCHED_AFTER_ANY:
     case SCHED_IMAGE:
     case SCHED_LIST:
     case SCHED_PATH:
     case SCHED_HEALTH:
     case SCHED_CRON:
-        return SCHED_LEVEL_HISTORY;
     case SCHED_ENV_FILE:
     case SCHED_STDIN:
     case SCHED_STDOUT:
@@ -208,45 +206,29 @@ static uint32_t level_of_tag(char tag)
     case SCHED_AFTER_FAILURE:
     case SCHED_AFTER_RANK:
     case SCHED_PARTITION:
-        return LEVEL_RECOVERY;
     case SCHED_RANKS:
     case SCHED_KNOWN:
     case SCHED_VOLUME:
     case SCHED_PORT:
-        return LEVEL_KEPT_SPECS;
     case SCHED_LICENSES:
-        return LEVEL_PLANNING;
     case SCHED_PREFERRED:
-        return LEVEL_MANY_NODES;
     case SCHED_MAIL_USERS:
-        return LEVEL_MAIL;
+        return LEVEL_PREVIOUS_RELEASE;
     default:
         return SCHED_LEVEL_UNKNOWN;
     }
 }
 
-static uint32_t level_of_item(const char *item)
-{
-    const char tag = sched_item_tag(item);
-    return tag == SCHED_REQUIRE && sched_node_ranges_of(item) ? LEVEL_MANY_NODES : level_of_tag(tag);
-}
-
 uint32_t sched_spec_level(const struct sched_spec *spec)
 {
-    const char *partitions = sched_item_next(spec, SCHED_PARTITION, NULL);
-    const bool has_new_syntax = sched_needs_verdicts(spec) || (partitions && partitions[span(partitions, ",", false)]);
-    uint32_t level = has_new_syntax ? LEVEL_RANK_SETTINGS : SCHED_LEVEL_FIRST;
-    if (spec->allocation && (spec->count > NODES_MAX || spec->max_nodes > NODES_MAX))
-        level = LEVEL_MANY_NODES;
-    if (sched_has_members(spec))
-        level = LEVEL_MEMBERS;
+    uint32_t level = LEVEL_PREVIOUS_RELEASE;
 #define RAISE_LEVEL(key, member, own)                                                                                  \
     if (spec->member && level < (own))                                                                                 \
         level = (own);
     SCHED_NUMBERS(RAISE_LEVEL)
     SCHED_EACH_ITEM(item, spec, 0)
     {
-        uint32_t own = level_of_item(item);
+        uint32_t own = level_of_tag(sched_item_tag(item));
         if (own > level)
             level = own;
     }

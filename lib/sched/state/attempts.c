@@ -22,8 +22,7 @@
 
 void attempt_keep(struct sched *s, const struct sched_task *task, enum attempt_outcome outcome)
 {
-    if (!archive_attempt(s, task, outcome) || s->level < LEVEL_KEPT_ATTEMPTS || s->now_ms < s->full_until_ms ||
-        s->attempt_count == SCHED_ATTEMPTS_MAX)
+    if (!archive_attempt(s, task, outcome) || s->now_ms < s->full_until_ms || s->attempt_count == SCHED_ATTEMPTS_MAX)
         return;
     const struct task_attempt attempt = attempt_of(task, outcome);
     const struct sched_attempt kept = {.job = task->job->id, .number = attempt.allocation & NUMBER_MASK};

@@ -6,8 +6,7 @@
  *   - Time that no scheduler has measured and stored does not count.
  *   - Any mark can be dropped, and so can a damaged record. That only keeps the history for longer.
  *
- * Below LEVEL_RECOVERY the marks are not stored, so each scheduler begins anew. Below LEVEL_HISTORY_INDEX their
- * latest dates are not stored, so each scheduler learns those anew. */
+ * The first version of the record lacks the latest dates, so a scheduler that loads it learns those anew. */
 #include <base/compare.h>
 
 #include "stored.h"
@@ -23,16 +22,13 @@ static void store(struct sched *s)
 {
     uint8_t value[1 + sizeof s->ages.marks];
     struct wire_writer w = wire_writer(value, sizeof value);
-    const bool has_latest = s->level >= LEVEL_HISTORY_INDEX;
-    wire_put_u8(&w, has_latest ? VERSION_WITH_LATEST : RECORD_VERSION);
+    wire_put_u8(&w, VERSION_WITH_LATEST);
     for (const struct sched_mark *mark = s->ages.marks; mark < s->ages.marks + s->ages.count; mark++) {
         wire_put_u64(&w, mark->age_s);
         wire_put_u64(&w, mark->earliest_s);
-        if (has_latest)
-            wire_put_u64(&w, mark->latest_s);
+        wire_put_u64(&w, mark->latest_s);
     }
-    if (s->level >= LEVEL_RECOVERY)
-        store_ages(s, value, (uint32_t)w.used);
+    store_ages(s, value, (uint32_t)w.used);
 }
 
 bool expiry_load(struct sched *s, const void *value, uint32_t bytes)

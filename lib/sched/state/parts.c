@@ -111,7 +111,7 @@ bool spec_can_be_stored(const struct sched *s, const struct sched_spec *spec, co
 {
     if (sched_spec_is_small(spec))
         return true;
-    if (!sched_spec_fits(spec, s->level, refusal))
+    if (!sched_spec_fits(spec, refusal))
         return false;
     const uint32_t needed = count_for(spec->items_bytes) * PART_BYTES;
     const uint32_t freed = stored_bytes(replaced);

@@ -65,14 +65,7 @@ static void begin_atomic(struct sched *s, uint32_t count, uint32_t bytes)
 
 /* ---- writing ---- */
 
-static uint8_t row_version(const struct sched *s, const struct sched_job *job)
-{
-    if (job->spec.movable)
-        return MOVE_VERSION;
-    return s->level >= SCHED_LEVEL_HISTORY ? ROW_VERSION : RECORD_VERSION;
-}
-
-static uint8_t task_record_version(const struct sched *s, const struct sched_task *task)
+static uint8_t task_record_version(const struct sched_task *task)
 {
     if (task->trace)
         return task->stores_start ? TRACE_START_VERSION : TRACE_VERSION;
@@ -80,7 +73,7 @@ static uint8_t task_record_version(const struct sched *s, const struct sched_tas
         return TARGET_VERSION;
     if (task->stores_start)
         return START_VERSION;
-    return task->move && s->level >= LEVEL_RECOVERY ? REACH_VERSION : row_version(s, task->job);
+    return task->move ? REACH_VERSION : ROW_VERSION;
 }
 
 static uint32_t task_bytes(const struct sched_job *job)
@@ -92,12 +85,12 @@ static void put_counters(struct sched *s, const struct sched_job *job)
 {
     uint8_t value[ROW_BYTES];
     struct wire_writer w = wire_writer(value, sizeof value);
-    const uint8_t version = job->spec.mail_types ? TALLY_VERSION : row_version(s, job);
+    uint8_t version = job->spec.movable ? MOVE_VERSION : ROW_VERSION;
+    if (job->spec.mail_types)
+        version = TALLY_VERSION;
     wire_put_u8(&w, version);
     JOB_FIELDS(PUT)
-    if (version >= ROW_VERSION) {
-        JOB_FIELDS_2(PUT)
-    }
+    JOB_FIELDS_2(PUT)
     if (version >= MOVE_VERSION) {
         JOB_FIELDS_3(PUT)
     }
@@ -137,14 +130,12 @@ static void put_task(struct sched *s, const struct sched_task *task)
 {
     uint8_t value[TASK_BYTES + MOVE_BYTES];
     struct wire_writer w = wire_writer(value, sizeof value);
-    const uint8_t version = task_record_version(s, task);
+    const uint8_t version = task_record_version(task);
     const uint32_t target = task->move ? task->move->target : 0;
     const uint8_t target_low = (uint8_t)target, target_high = (uint8_t)(target >> 8);
     wire_put_u8(&w, version);
     TASK_FIELDS(PUT)
-    if (version >= ROW_VERSION) {
-        TASK_FIELDS_2(PUT)
-    }
+    TASK_FIELDS_2(PUT)
     if (task->move) {
         const struct move_row *move = &task->move->row;
         TASK_FIELDS_3(PUT)
@@ -198,7 +189,6 @@ void store_only_version(struct sched *s, const struct sched_job *job)
 
 void store_kept(struct sched *s, const struct sched_job *job, const struct sched_version *version)
 {
-    ASSERT(s->level >= LEVEL_KEPT_SPECS);
     put_version(s, 'l', job, version);
 }
 

@@ -1,40 +1,39 @@
 /* The formats of the stored state. Keys, after SCHED_KEY_PREFIX and with hexadecimal numbers:
  *
- *     a/USER+1    from LEVEL_RECOVERY on: an owner's limits and past use; see owners.c
- *     ages        from LEVEL_RECOVERY on: the marks of expiry.c
- *     c/NUMBER    from LEVEL_PLANNING on: a license; see licenses.c
+ *     a/USER+1    an owner's limits and past use; see owners.c
+ *     ages        the marks of expiry.c
+ *     c/NUMBER    a license; see licenses.c
  *     h/ID        a request to stop a job, from cluster.job_kill
  *     head        the last job id, and the mask of the nodes whose allocations the batch changed
- *     i/NUMBER    from LEVEL_LARGE_JOBS on: a part of a large specification; see parts.c
+ *     i/NUMBER    a part of a large specification; see parts.c
  *     j/ID        a specification
  *     k/ID        during an update, the new specification
- *     l/ID.NUMBER from LEVEL_KEPT_SPECS on: an earlier specification that started tasks keep; see kept.c
- *     m/NUMBER.USER from LEVEL_MAIL on: a notice that waits to be mailed; see mail_queue.c
+ *     l/ID.NUMBER an earlier specification that started tasks keep; see kept.c
+ *     m/NUMBER.USER a notice that waits to be mailed; see mail_queue.c
  *     n/NODE      a node's size and labels
- *     p/NUMBER    from LEVEL_RECOVERY on: a partition; see partitions.c
- *     q/ID        from LEVEL_MEMBERS on: what the members of an unfinished job have together; see members.c
+ *     p/NUMBER    a partition; see partitions.c
+ *     q/ID        what the members of an unfinished job have together; see members.c
  *     r/ID.RANK   a bit for each rank from RANK on that `job retry` has queued
  *     s/ID        a job's counters
  *     t/ID.RANK   a task
  *     u/ID.RANK   its successor
- *     v/ID.NUMBER from LEVEL_KEPT_ATTEMPTS on: an ended attempt that the history may lack; see attempts.c
- *     w/NUMBER    from LEVEL_PLANNING on: a maintenance window; see windows.c
+ *     v/ID.NUMBER an ended attempt that the history may lack; see attempts.c
+ *     w/NUMBER    a maintenance window; see windows.c
  *
  * In key order, the records of a job follow the records that they refer to. Version 2 of `s`, `t` and `u` appends
- * fields to version 1. It is written, like `k`, `r` and `u`, only from SCHED_LEVEL_HISTORY on. Version 3 appends more,
- * and is written for movable jobs. From LEVEL_RECOVERY on, their tasks have version 4, which appends more again.
+ * fields to version 1, which is only read. Version 3 appends more, and is written for movable jobs. Their tasks have
+ * version 4, which appends more again.
  *
- * Version 5 appends the start time to version 4 if the job is movable, and otherwise to version 2. From
- * LEVEL_TASK_STARTS on, it is for the tasks that are stored while they run anyway: those of small and of movable jobs.
+ * Version 5 appends the start time to version 4 if the job is movable, and otherwise to version 2. It is for the tasks
+ * that are stored while they run anyway: those of small and of movable jobs.
  * A task gets it when it is placed, so that its end needs no space.
  *
- * Version 6 appends the high byte of a move's target to version 5. Only a task whose target needs it has it, so no
- * cluster below LEVEL_MANY_NODES does.
+ * Version 6 appends the high byte of a move's target to version 5. Only a task whose target needs it has it.
  *
  * From LEVEL_FRESH_STARTS on, a watched task has version 7, which appends its trace to version 2, or version 8, which
  * appends it to version 5.
  *
- * Version 4 of `s` appends the tally to version 3. Only a job that asks for mail has it, so none below LEVEL_MAIL. */
+ * Version 4 of `s` appends the tally to version 3. Only a job that asks for mail has it. */
 #pragma once
 
 #include <wire/wire.h>

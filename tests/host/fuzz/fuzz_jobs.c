@@ -17,7 +17,7 @@ static void schedule(const struct sched_spec *spec)
     static struct sched s = {.host = {.allocate = malloc, .release = free, .commit = commit}};
     char refusal[JOB_TEXT_MAX + 1];
     struct job_summary summary;
-    s.level = SCHED_LEVEL_HISTORY;
+    s.level = TABLES_LEVEL_NOW;
     s.now_s = NOW_S;
     *sched_add_node(&s, 1) = (struct sched_node){.node = 1, .up = true, .name = "node1"};
     sched_register(&s, 1, 1, 96u << 20, 1);

@@ -9,7 +9,7 @@
 #define JOBS_0 STORE_ROOT "/history/jobs/0"
 
 static _Alignas(8) uint8_t bytes[1 << 20];
-static struct history_batch batch = {.bytes = bytes, .capacity = sizeof bytes, .keeps_index = true};
+static struct history_batch batch = {.bytes = bytes, .capacity = sizeof bytes};
 
 static struct job_summary summary_of(uint64_t id)
 {

@@ -38,14 +38,15 @@ static void add(uint32_t n)
     CHECK(history_add_job(&batch, job, "", 0));
 }
 
-static void begin(bool keeps_index)
+static void begin(bool has_index)
 {
     CHECK(store_remove_tree(STORE_MOUNT) == 0 && mkdir(STORE_MOUNT, 0755) == 0);
-    batch.keeps_index = keeps_index;
     model[0].token = 0;
     for (uint32_t n = 1; n <= JOBS; n++)
         add(n);
     CHECK_EQUAL(history_write(&batch), 0);
+    if (!has_index)
+        CHECK(store_remove_tree(HISTORY "/index") == 0 && unlink(HISTORY "/jobs/stamp") == 0);
 }
 
 static void finish_late(void)
@@ -232,14 +233,6 @@ static void test_a_file_of_the_index_is_unreadable(void)
     }
 }
 
-static void test_an_earlier_level_drops_the_index(void)
-{
-    begin(true);
-    batch.keeps_index = false;
-    finish_late();
-    CHECK(access(HISTORY "/index/root", F_OK) != 0 && !is_indexed());
-}
-
 static void query_and_write(bool excludes)
 {
     if (excludes || ++steps % 16 != 2)
@@ -252,7 +245,6 @@ static void test_an_old_history_is_indexed_beside_the_writer(void)
 {
     begin(false);
     CHECK(!is_indexed());
-    batch.keeps_index = true;
     steps = 0;
     CHECK(history_index_build(false, query_and_write) == 0 && steps > 50 && is_indexed());
     steps = 0;
@@ -321,7 +313,6 @@ int main(void)
     RUN(test_files_of_the_index_are_stale);
     RUN(test_a_file_of_the_index_is_damaged_or_missing);
     RUN(test_a_file_of_the_index_is_unreadable);
-    RUN(test_an_earlier_level_drops_the_index);
     RUN(test_an_old_history_is_indexed_beside_the_writer);
     RUN(test_an_interrupted_build_continues);
     RUN(test_a_check_meets_a_write);

@@ -23,7 +23,7 @@ static struct tables {
     struct key keys[KEYS_MAX]; /* sorted */
     size_t used;
     uint8_t values[64u << 20]; /* only grows */
-} *tables;
+} * tables;
 
 struct cluster *cluster;
 static uint64_t revisions[CLUSTER_WATCH_ELECTIONS + 1]; /* only changes of watched names count */
@@ -38,7 +38,7 @@ void cluster_boot(bool is_new)
         tables = mmap(NULL, sizeof *tables, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     CHECK(tables != MAP_FAILED);
     cluster = &tables->cluster;
-    *cluster = (struct cluster){.level = is_new ? SCHED_LEVEL_HISTORY : cluster->level,
+    *cluster = (struct cluster){.level = is_new ? LEVEL_PREVIOUS_RELEASE : cluster->level,
                                 .keys_max = KEYS_MAX,
                                 .key_count = is_new ? 0 : cluster->key_count};
     if (is_new)

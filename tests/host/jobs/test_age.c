@@ -214,7 +214,6 @@ static void test_expiry_yields_to_submissions_but_ends(void)
 {
     enum { MOST = 60 };
     uint32_t count = MOST;
-    cluster->level = LEVEL_HISTORY_INDEX;
     write_file("input", "unused soon", 11);
     finish(submit_as(ADMIN_CLASSES, "command = task 0 0 0", "input"), JOB_SUCCEEDED);
     cluster->is_drained = true;
@@ -229,7 +228,6 @@ static void test_expiry_yields_to_submissions_but_ends(void)
 /* The file with the inputs of failed jobs cannot be rewritten until the first job's log is gone. */
 static void fill_data_with_a_log(uint32_t days_between)
 {
-    cluster->level = LEVEL_HISTORY_INDEX;
     write_file("input", "kept", 4);
     finish(submit_as(ADMIN_CLASSES, "command = task 100000 0 1", "input"), JOB_FAILED);
     skip_days(0);
@@ -270,7 +268,6 @@ static void test_logs_without_a_job_expire(void)
     const time_t now_s = (time_t)(os_clock(CLOCK_ID_REALTIME_NS) / 1000000000);
     char path[STORE_PATH_MAX];
     struct job_summary lost;
-    cluster->level = LEVEL_HISTORY_INDEX;
     finish(submit("command = task 100 0 0"), JOB_SUCCEEDED);
     skip_days(0);
     CHECK_EQUAL(history_find(1, &lost), 0);

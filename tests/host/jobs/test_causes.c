@@ -32,14 +32,7 @@ static uint32_t code_after_a_kill(void)
 
 static void test_a_killed_descendant_fails_the_task(void)
 {
-    cluster->level = LEVEL_JOB_REPORTS;
     check_text(EXIT_MEMORY, code_after_a_kill(), ", limit 8 MiB");
-}
-
-static void test_earlier_releases_get_plain_codes(void)
-{
-    cluster->level = LEVEL_JOB_REPORTS - 1;
-    CHECK_EQUAL(code_after_a_kill(), 0);
 }
 
 static void test_a_service_that_outlives_a_kill_has_not_failed(void)
@@ -54,7 +47,6 @@ int main(void)
 {
     TEST(test_large_limits_are_exact_or_left_out);
     TEST(test_a_killed_descendant_fails_the_task);
-    TEST(test_earlier_releases_get_plain_codes);
     TEST(test_a_service_that_outlives_a_kill_has_not_failed);
     return any_failed;
 }

@@ -26,7 +26,6 @@ static bool is_kept(uint64_t id)
 
 static void test_a_year_ahead(void)
 {
-    cluster->level = LEVEL_RECOVERY;
     const uint64_t job = run_job();
     step_calendar(365);
     skip_days(20);
@@ -35,7 +34,6 @@ static void test_a_year_ahead(void)
 
 static void the_next_scheduler_counts_on(void)
 {
-    cluster->level = LEVEL_RECOVERY;
     skip_days(9);
     CHECK(is_kept(1));
     skip_days(2);
@@ -45,7 +43,6 @@ static void the_next_scheduler_counts_on(void)
 /* The date is wrong only between two of the hourly readings. */
 static void test_a_job_ends_in_a_wrong_year(void)
 {
-    cluster->level = LEVEL_RECOVERY;
     run_job();
     skip_days(25);
     step_calendar(-3650);
@@ -54,23 +51,16 @@ static void test_a_job_ends_in_a_wrong_year(void)
     sleep_ms(10000);
 }
 
-static void it_is_kept_at(uint32_t level)
+static void it_is_kept_as_long_as_any_other(void)
 {
-    cluster->level = level;
     skip_days(29);
     CHECK(is_kept(2));
     skip_days(3);
     CHECK(!is_kept(1) && !is_kept(2));
 }
 
-static void it_is_kept_as_long_as_any_other(void)
-{
-    it_is_kept_at(LEVEL_RECOVERY);
-}
-
 static void test_a_job_ends_in_a_future_year(void)
 {
-    cluster->level = LEVEL_HISTORY_INDEX;
     run_job();
     skip_days(25);
     step_calendar(20000);
@@ -81,29 +71,19 @@ static void test_a_job_ends_in_a_future_year(void)
 
 static void it_expires_in_time(void)
 {
-    it_is_kept_at(LEVEL_HISTORY_INDEX);
+    it_is_kept_as_long_as_any_other();
     CHECK(!key_find(SCHED_KEY_PREFIX "j/"));
 }
 
 /* All jobs then seem to have finished in the future. */
 static void test_ten_years_back(void)
 {
-    cluster->level = LEVEL_HISTORY_INDEX;
     const uint64_t job = run_job();
     step_calendar(-3650);
     skip_days(29);
     CHECK(is_kept(job));
     skip_days(3);
     CHECK(!is_kept(job));
-}
-
-static void test_before_the_upgrade_is_finalized(void)
-{
-    cluster->level = SCHED_LEVEL_HISTORY;
-    const uint64_t job = run_job();
-    step_calendar(365);
-    skip_days(1);
-    CHECK(is_kept(job) && !key_find(SCHED_KEY_PREFIX "ages"));
 }
 
 static void count_attempt(const struct task_attempt *attempt, void *count)
@@ -133,7 +113,6 @@ int main(void)
     TEST(test_a_job_ends_in_a_future_year);
     REBOOT(it_expires_in_time);
     TEST(test_ten_years_back);
-    TEST(test_before_the_upgrade_is_finalized);
     TEST(test_attempts_of_a_service);
     return any_failed;
 }

@@ -116,7 +116,6 @@ static void measure(uint64_t cost[MEASURES])
     struct job_summary job;
     midnight_s = (now_s / HOUR_S + 12) * HOUR_S;
     history_days = "1";
-    cluster->level = LEVEL_HISTORY_INDEX;
     write_history(now_s);
     const struct job_row first = finish(submit("command = task 0 0 0"), JOB_SUCCEEDED);
     CHECK_EQUAL(control_job_remove(&admin, &first), E_OK);

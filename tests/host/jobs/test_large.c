@@ -18,7 +18,6 @@ static char refusal[JOB_TEXT_MAX + 1];
 static void describe(const char *command, uint32_t inputs)
 {
     char item[STORE_PATH_MAX];
-    cluster->level = LEVEL_LARGE_JOBS;
     control_draft_init(&draft);
     CHECK(sched_draft_command(&draft, command) && sched_draft_add(&draft, SCHED_NAME, "large"));
     for (uint32_t n = 0; n < inputs; n++) {

@@ -15,7 +15,6 @@ static void note_warning(void *context, const char *text)
 static uint64_t job_with_files(uint32_t files)
 {
     char path[STORE_PATH_MAX];
-    cluster->level = LEVEL_LARGE_JOBS;
     const uint64_t job = submit("command = task 0 0 0\ncount = 12\noutput = " ABSOLUTE STORE_MOUNT "/out%t");
     finish(job, JOB_SUCCEEDED);
     for (uint32_t rank = 0; rank < files; rank++) {

@@ -205,7 +205,6 @@ static void test_the_only_checkpoint_is_damaged(void)
 
 static uint64_t start_recorded(const char *job_file)
 {
-    cluster->level = LEVEL_RECOVERY;
     return start(job_file);
 }
 
@@ -288,7 +287,6 @@ static void it_is_lost_like_any_other(void)
 static uint64_t start_member(const char *job_file)
 {
     char text[128];
-    cluster->level = LEVEL_MEMBERS;
     snprintf(text, sizeof text, "%s\nnodes = 1", job_file);
     return start(text);
 }

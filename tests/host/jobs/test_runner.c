@@ -337,17 +337,6 @@ static void test_service_keeps_its_newest_output(void)
         CHECK_EQUAL(text[length - back], task_byte(0, 3000000 - back));
 }
 
-static void test_output_before_the_upgrade_is_finalized(void)
-{
-    cluster->level = SCHED_LEVEL_FIRST;
-    const uint64_t job = submit("command = task 99 0 0");
-    finish(job, JOB_SUCCEEDED);
-    off_t bytes = 0;
-    CHECK_EQUAL(store_log_segments(job, summary(job).token, add_size, &bytes), 0);
-    CHECK_EQUAL(bytes, sizeof(struct log_record) + 99); /* plain text */
-    check_log(job, 0, 99);
-}
-
 int main(void)
 {
     TEST(test_tasks_run_and_leave_nothing);
@@ -369,6 +358,5 @@ int main(void)
     TEST(test_failed_commits_repeat_no_output);
     TEST(test_lost_output_is_told);
     TEST(test_service_keeps_its_newest_output);
-    TEST(test_output_before_the_upgrade_is_finalized);
     return any_failed;
 }

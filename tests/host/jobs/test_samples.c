@@ -46,7 +46,6 @@ static int load_after(const char *job_file)
 
 static void test_only_long_tasks_are_stored_and_none_waits(void)
 {
-    cluster->level = LEVEL_JOB_REPORTS;
     processes.memory_bytes = 1u << 20;
     CHECK_EQUAL(load_after("command = task 0 0 never\ntimeout = 9s"), ENOENT);
     CHECK_EQUAL(load_after("command = task 0 0 never\ntimeout = 20s\nmem = 8M"), 0);

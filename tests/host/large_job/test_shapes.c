@@ -54,7 +54,6 @@ bool cluster_status_read(struct cluster_status *status) { status->node = NODES; 
 handle_t os_startup_handle(enum startup_handle slot) { return 1; }
 struct control *control(void) { return NULL; }
 const char *command_name(void) { return "sbatch"; }
-bool slurm_has_ranges(void) { return true; }
 void srun_refuse(const char *cause) { slurm_die("%s", cause); }
 uint32_t srun_number_in(const char *name) { return getenv(name) ? number_of(name, getenv(name), 0, UINT32_MAX) : 0; }
 void *resize(void *block, size_t bytes) { return realloc(block, bytes); }

@@ -6,7 +6,6 @@
 static void begin(void)
 {
     world_with_history();
-    s->level = LEVEL_RECOVERY;
 }
 
 static void test_an_exclusive_task_has_its_node_to_itself(void)
@@ -63,16 +62,12 @@ static void test_an_mpi_job_with_agents_can_fill_the_cluster(void)
     begin();
     world.cpus = 128;
     world_use_nodes(&nodes);
-    world.classes = CLUSTER_MAY_NODES;
-    CHECK(!submit("mpi=yes;count=1025;cpu=1") && strstr(world.refusal, "needs a finalized upgrade"));
-    const uint64_t early = submit("name=early;mpi=yes;count=2;cpu=1");
-    s->level = LEVEL_STEP_AGENTS;
     world.classes = 0;
     CHECK(!submit("mpi=yes;count=1025;cpu=1") && strstr(world.refusal, "the permission `nodes`"));
     world.classes = CLUSTER_MAY_NODES;
     const uint64_t full = submit("mpi=yes;count=12798;cpu=1;restart=on-failure");
     failover();
-    CHECK(!sched_find(s, early)->spec.agents_secret && sched_find(s, full)->spec.agents_secret);
+    CHECK(sched_find(s, full)->spec.agents_secret);
     CHECK_EQUAL(job(full).running, 12798);
     exit_on(50, full, 1);
     obey_stops();
@@ -94,9 +89,6 @@ static const char *refusal_of(const char *nodes, const char *key, const char *va
 static void test_a_movable_allocation_has_members(void)
 {
     world_with_history();
-    s->level = LEVEL_MEMBERS - 1;
-    CHECK(!submit("nodes=2;checkpoint=1m") && strstr(world.refusal, "newer format level"));
-    s->level = LEVEL_MEMBERS;
     CHECK(sched_has_members(&sched_find(s, submit("nodes=2;checkpoint=1m"))->spec));
     CHECK(!sched_has_members(spec_of("nodes=2")) && !sched_has_members(spec_of("count=2;movable=yes")));
     CHECK(!refusal_of("64", "cpu", "1")[0]);

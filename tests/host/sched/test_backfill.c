@@ -9,7 +9,6 @@
 static void begin(void)
 {
     world_with_history();
-    s->level = LEVEL_RECOVERY;
 }
 
 static uint64_t submit_as(uint32_t classes, const char *options)

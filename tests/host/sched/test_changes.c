@@ -64,21 +64,18 @@ static void test_a_saved_task_follows_new_constraints_unless_they_strand_it(void
     }
 }
 
-/* Release 0.4 stores the same records as this one does at its level. */
+/* Up to release 0.4, an update kept no specification for a saved task. */
 static void test_a_job_that_was_updated_before_the_upgrade_continues(void)
 {
-    for (uint32_t level = LEVEL_RECOVERY; level <= LEVEL_KEPT_SPECS; level++) {
-        reset(LEVEL_RECOVERY);
-        const uint64_t id = submit("movable=yes;env=A=1");
-        suspend(id);
-        const uint32_t keys = world.keys;
-        CHECK(!*amend(id, "movable=yes;env=A=1;priority=3") && world.keys == keys);
-        CHECK(first_task(id)->row.version != sched_find(s, id)->version);
-        s->level = level;
-        const char *refusal = amend(id, "movable=yes;env=A=2");
-        CHECK(level == LEVEL_KEPT_SPECS ? !*refusal : strstr(refusal, "upgrade finalize") != NULL);
-        CHECK(strcmp(sched_item_next(resume(id), SCHED_ENV, NULL), "A=1") == 0);
-    }
+    reset(LEVEL_PREVIOUS_RELEASE);
+    const uint64_t id = submit("movable=yes;env=A=1");
+    suspend(id);
+    CHECK(!*amend(id, "movable=yes;env=A=1;priority=3"));
+    overwrite("l/000000000001.00000", NULL);
+    failover();
+    CHECK(!sched_find(s, id)->kept && first_task(id)->row.version != sched_find(s, id)->version);
+    CHECK(!*amend(id, "movable=yes;env=A=2"));
+    CHECK(strcmp(sched_item_next(resume(id), SCHED_ENV, NULL), "A=1") == 0);
 }
 
 static void test_updates_leave_no_records_behind(void)
@@ -138,7 +135,7 @@ static void test_a_rank_fails_if_its_partner_is_scaled_away(void)
 
 static void test_a_retry_that_leaves_a_job_at_max_fails_ends_it(void)
 {
-    reset(LEVEL_KEPT_SPECS);
+    reset(LEVEL_PREVIOUS_RELEASE);
     const uint64_t id = submit("count=4;cpu=1;max-fails=1");
     CHECK(exit_all(id, 1) == 3);
     CHECK(sched_retry(s, sched_find(s, id), 0, (uint8_t[JOB_RETRY_RANKS / 8]){1}, world.refusal) == 1);
@@ -148,7 +145,7 @@ static void test_a_retry_that_leaves_a_job_at_max_fails_ends_it(void)
 
 static void test_a_task_that_once_refused_to_move_may_end_during_its_preemption(void)
 {
-    reset(LEVEL_RECOVERY);
+    reset(LEVEL_PREVIOUS_RELEASE);
     const uint64_t id = submit("movable=yes;node=1;cpu=1");
     const struct task_row *row = &first_task(id)->row;
     CHECK(!sched_move_step(s, row->node, row->fence, id, row->allocation, MOVE_REFUSED, 0, "", &(struct move_row){0}));

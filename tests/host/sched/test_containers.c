@@ -8,7 +8,6 @@
 static void begin(void)
 {
     world_with_history();
-    s->level = LEVEL_CONTAINERS;
 }
 
 static void test_a_node_has_one_holder_of_a_port(void)

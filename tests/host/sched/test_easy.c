@@ -233,7 +233,6 @@ static void sched_step(uint64_t now_s)
 static double sched_use(void)
 {
     s->host = (struct sched_host){.allocate = malloc, .release = free, .commit = discard};
-    s->level = LEVEL_RECOVERY;
     sched_clear(s);
     for (uint32_t n = 1; n <= NODES_MAX; n++) {
         sched_add_node(s, n)->node = n;

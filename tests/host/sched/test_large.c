@@ -11,7 +11,6 @@ static struct sched_draft d;
 static void reset(void)
 {
     world_with_history();
-    s->level = LEVEL_LARGE_JOBS;
     s->now_s = 1800000000;
 }
 
@@ -243,13 +242,9 @@ static void test_a_refusal_names_what_is_too_large(void)
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         begin("");
         CHECK(add(cases[i].tag, cases[i].prefix, cases[i].count));
-        CHECK(!sched_spec_fits(&d.spec, LEVEL_LARGE_JOBS, world.refusal) && strstr(world.refusal, cases[i].cause));
+        CHECK(!sched_spec_fits(&d.spec, world.refusal) && strstr(world.refusal, cases[i].cause));
     }
     CHECK(!add(SCHED_FILE, HASH HASH, SCHED_INPUTS_MAX) && strstr(d.error, "names of inputs"));
-    reset();
-    s->level = LEVEL_LARGE_JOBS - 1;
-    CHECK(!submit_with("", SCHED_FILE, HASH, 100) && strstr(world.refusal, "inputs") &&
-          strstr(world.refusal, "upgrade finalize"));
 }
 
 int main(void)

@@ -63,7 +63,7 @@ static void test_the_restart_policy_decides_if_a_task_cannot_go_back(void)
 {
     for (uint32_t has_checkpoint = 0; has_checkpoint < 2; has_checkpoint++) {
         for (uint32_t restarts = 0; restarts < 2; restarts++) {
-            begin(LEVEL_RECOVERY, restarts ? CHECKPOINTED "restart=on-failure;retries=1" : CHECKPOINTED);
+            begin(LEVEL_PREVIOUS_RELEASE, restarts ? CHECKPOINTED "restart=on-failure;retries=1" : CHECKPOINTED);
             step(has_checkpoint ? MOVE_SAVED : MOVE_QUERY, 10, "");
             lose_node();
             CHECK(goes_back(1));
@@ -78,7 +78,7 @@ static void test_the_restart_policy_decides_if_a_task_cannot_go_back(void)
 
 static void test_a_task_goes_back_to_its_start_whatever_comes_between(void)
 {
-    begin(LEVEL_RECOVERY, CHECKPOINTED);
+    begin(LEVEL_PREVIOUS_RELEASE, CHECKPOINTED);
     reach(1, STATE);
     lose_node();
     lose_node();
@@ -94,7 +94,7 @@ static void test_a_task_goes_back_to_its_start_whatever_comes_between(void)
 
 static void test_a_failed_attempt_is_not_taken_back(void)
 {
-    begin(LEVEL_RECOVERY, CHECKPOINTED "restart=on-failure");
+    begin(LEVEL_PREVIOUS_RELEASE, CHECKPOINTED "restart=on-failure");
     reach(1, STATE);
     end(EXIT_EXITED, 1);
     CHECK(!task()->row.flags && task()->row.attempt == 2 && !reach(0, 0));
@@ -102,14 +102,14 @@ static void test_a_failed_attempt_is_not_taken_back(void)
 
 static void test_a_preempted_task_that_is_not_saved_is_lost(void)
 {
-    begin(LEVEL_RECOVERY, "movable=true;cpu=1");
+    begin(LEVEL_PREVIOUS_RELEASE, "movable=true;cpu=1");
     preempt();
     step(MOVE_REFUSED, 0, "it holds a lock");
     end(EXIT_EXITED, 0);
     CHECK(job(id).state == JOB_FAILED);
     CHECK_STRING(job(id).reason, "rank 0 was preempted and not saved: it holds a lock");
 
-    begin(LEVEL_RECOVERY, CHECKPOINTED);
+    begin(LEVEL_PREVIOUS_RELEASE, CHECKPOINTED);
     preempt();
     step(MOVE_REFUSED, 0, "it holds a lock");
     end(EXIT_KILLED, 15);
@@ -122,7 +122,7 @@ static void test_a_preempted_task_that_is_not_saved_is_lost(void)
 
 static void test_each_checkpoint_knows_what_followed_it(void)
 {
-    begin(LEVEL_RECOVERY, CHECKPOINTED);
+    begin(LEVEL_PREVIOUS_RELEASE, CHECKPOINTED);
     step(MOVE_SAVED, 10, "");
     reach(10, CLIENT);
     step(MOVE_SAVED, 20, "");
@@ -135,16 +135,6 @@ static void test_each_checkpoint_knows_what_followed_it(void)
     CHECK(!reach(20, 0) && reach(10, 0) == (CLIENT | STATE));
 }
 
-static void test_nothing_is_new_for_release_0_3(void)
-{
-    begin(SCHED_LEVEL_HISTORY, CHECKPOINTED);
-    reach(1, STATE);
-    lose_node();
-    CHECK(!task()->row.flags && task()->row.attempt == 2 && reach(0, 0) == STATE);
-    failover();
-    CHECK(!reach(0, 0));
-}
-
 int main(void)
 {
     RUN(test_the_restart_policy_decides_if_a_task_cannot_go_back);
@@ -152,6 +142,5 @@ int main(void)
     RUN(test_a_failed_attempt_is_not_taken_back);
     RUN(test_a_preempted_task_that_is_not_saved_is_lost);
     RUN(test_each_checkpoint_knows_what_followed_it);
-    RUN(test_nothing_is_new_for_release_0_3);
     return 0;
 }

@@ -41,7 +41,6 @@ static int status_of(const struct task_row *task)
 static void begin(void)
 {
     world_with_history();
-    s->level = LEVEL_MAIL;
     world_commit = s->host.commit;
     s->host.commit = commit;
     s->host.has_mail_relay = relay;
@@ -95,14 +94,6 @@ static void test_options(void)
         "a.@b", "-oQ@b", "|x@b", "/tmp/x", "a%b@c", "a!b@c", "=?x?=@b",         "\xe4@b", "$USER", "a,b,c,d,e,f,g,h,i"};
     for (size_t i = 0; i < sizeof bad_users / sizeof *bad_users; i++)
         CHECK(!sched_mail_users_are_valid(bad_users[i]));
-}
-
-static void test_mail_needs_its_format_level(void)
-{
-    begin();
-    s->level = LEVEL_MAIL - 1;
-    CHECK(!submit("mail-type=end") && strstr(world.refusal, "upgrade finalize"));
-    CHECK(!submit("mail-user=ann") && submit("mail-type=none"));
 }
 
 static void test_a_job_gets_the_types_that_it_has_asked_for(void)
@@ -280,7 +271,6 @@ static void test_a_job_ends_although_the_tables_are_full(void)
 int main(void)
 {
     RUN(test_options);
-    RUN(test_mail_needs_its_format_level);
     RUN(test_a_job_gets_the_types_that_it_has_asked_for);
     RUN(test_cancelling_requeueing_and_dependencies);
     RUN(test_each_part_of_the_time_limit_is_told_once);

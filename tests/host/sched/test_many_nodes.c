@@ -167,18 +167,10 @@ static void test_input_on_a_high_node_is_preferred(void)
     reset(1, 1);
     sched_draft_init(&draft);
     draft.spec.preferred = sched_node_bit(2);
-    CHECK(sched_draft_add(&draft, SCHED_PREFERRED, "65,1000") && sched_spec_level(&draft.spec) == LEVEL_MANY_NODES);
+    CHECK(sched_draft_add(&draft, SCHED_PREFERRED, "65,1000"));
     sched_demand_begin(&demand, &draft.spec, &s->known);
     const struct node_set best = sched_best(s->nodes, &demand);
     CHECK(node_set_count(&best) == 3 && node_set_has(&best, 2) && node_set_has(&best, 65) && node_set_has(&best, ALL));
-}
-
-static void test_what_release_0_6_cannot_hold_needs_the_new_level(void)
-{
-    CHECK(sched_spec_level(spec_of("nodes=64")) < LEVEL_MANY_NODES);
-    CHECK_EQUAL(sched_spec_level(spec_of("nodes=65")), LEVEL_MANY_NODES);
-    CHECK_EQUAL(sched_spec_level(spec_of("nodes=2-65")), LEVEL_MANY_NODES);
-    CHECK_EQUAL(sched_spec_level(spec_of("require=node!=@1-2")), LEVEL_MANY_NODES);
 }
 
 int main(void)
@@ -187,7 +179,6 @@ int main(void)
     RUN(test_constraints_have_ranges_of_nodes);
     RUN(test_any_set_of_nodes_fits_a_small_specification);
     RUN(test_input_on_a_high_node_is_preferred);
-    RUN(test_what_release_0_6_cannot_hold_needs_the_new_level);
     RUN(test_an_array_spreads_over_all_nodes_and_survives_a_failover);
     RUN(test_ties_rotate_with_the_job);
     RUN(test_a_wide_job_keeps_its_reservation_on_high_nodes);

@@ -9,7 +9,6 @@ static void begin(uint32_t nodes)
     for (uint32_t node = 1; node <= nodes; node++)
         node_set_add(&numbers, node);
     world_with_history();
-    s->level = LEVEL_MEMBERS;
     world_use_nodes(&numbers);
 }
 

@@ -141,7 +141,7 @@ static void begin_to_send(struct held *h)
     h->has_stayed = !n;
     if (!n)
         return;
-    CHECK(s->level >= LEVEL_RECOVERY && n != h->row.node && ++model.nodes[n].count <= HELD_MAX);
+    CHECK(n != h->row.node && ++model.nodes[n].count <= HELD_MAX);
     model.nodes[n].tasks[model.nodes[n].count - 1] =
         (struct held){.row = answer.arrival, .phase = EXPECTED, .peer = h->row};
     h->peer = answer.arrival;
@@ -238,7 +238,7 @@ static bool may_work(uint32_t node, struct held *h)
 static bool check_reach(uint32_t node, const struct held *h, uint64_t checkpoint)
 {
     uint32_t since;
-    if (s->level < LEVEL_RECOVERY || model.ranks[h->row.job][h->row.rank].reached <= model.checkpoints[checkpoint])
+    if (model.ranks[h->row.job][h->row.rank].reached <= model.checkpoints[checkpoint])
         return true;
     if (!ask_reach(node, h, checkpoint, 0, &since))
         return false;
@@ -414,7 +414,6 @@ static void play(uint64_t seed)
 {
     char options[128];
     world_with_history();
-    s->level = seed % 3 ? LEVEL_RECOVERY : SCHED_LEVEL_HISTORY;
     memset(&model, 0, sizeof model);
     model.random = seed;
     model.commit_odds = seed % 2 ? 8 : 100;

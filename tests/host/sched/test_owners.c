@@ -8,7 +8,6 @@
 static void begin(void)
 {
     world_with_history();
-    s->level = LEVEL_RECOVERY;
 }
 
 static uint64_t submit_as(uint32_t user, const char *options)
@@ -71,8 +70,6 @@ static void test_a_partition_chooses_nodes_times_and_accounts(void)
     CHECK(set_partition((struct job_partition_row){.name = "all", .is_default = true}, false));
     failover();
     CHECK(job(submit("node=n3")).running && !set_partition((struct job_partition_row){.name = "a b"}, false));
-    s->level = SCHED_LEVEL_HISTORY;
-    CHECK(!set_partition(big, false) && !set_limit(ANN_ID, JOB_LIMIT_JOBS, 1));
 }
 
 static void test_limits_hold_tasks_back(void)
@@ -136,7 +133,6 @@ static uint32_t submit_many(uint32_t user, uint32_t bytes, uint32_t most)
 static void test_a_loop_leaves_places_in_the_queue(void)
 {
     begin();
-    s->level = LEVEL_SHARES;
     s->host.share_refused = note_refusal;
     const uint64_t failed = submit_as(ANN_ID, "");
     CHECK(exit_all(failed, 1));
@@ -150,7 +146,6 @@ static void test_a_loop_leaves_places_in_the_queue(void)
 static void test_a_loop_leaves_bytes_in_the_queue(void)
 {
     begin();
-    s->level = LEVEL_SHARES;
     const uint32_t hers = submit_many(ANN_ID, 2900, UINT32_MAX);
     CHECK(hers > 1000 && strstr(world.refusal, "your share of the queue"));
     failover();
@@ -161,7 +156,6 @@ static void test_a_loop_leaves_bytes_in_the_queue(void)
 static void test_finished_jobs_take_nothing_from_a_share(void)
 {
     begin();
-    s->level = LEVEL_SHARES;
     const uint32_t first = submit_many(ANN_ID, 2900, UINT32_MAX);
     while (s->queue_count)
         sched_stop(s, s->queue[0]);
@@ -170,25 +164,12 @@ static void test_finished_jobs_take_nothing_from_a_share(void)
     CHECK_EQUAL(submit_many(ANN_ID, 2900, UINT32_MAX), first);
 }
 
-static void check_alone(uint32_t level, uint32_t user, uint32_t least_jobs, uint32_t least_bytes)
-{
-    begin();
-    s->level = level;
-    CHECK(submit_many(user, 2900, UINT32_MAX) && s->spec_bytes + JOB_SPEC_MAX > least_bytes);
-    begin();
-    s->level = level;
-    CHECK(submit_many(user, 1, UINT32_MAX) >= least_jobs);
-}
-
 static void test_one_user_gets_as_much_as_in_release_0_6(void)
 {
-    check_alone(LEVEL_SHARES, OWNER_USER_ROLE, 10000, 4u << 20);
-    check_alone(LEVEL_SHARES - 1, OWNER_USER_ROLE, 10000, 4u << 20);
-    check_alone(LEVEL_SHARES - 1, ANN_ID, 9000, (4u << 20) / 10 * 9);
-    /* A scheduler of that release could not load more. */
-    CHECK(!submit_many(BOB_ID, 1, 1) && submit_many(OWNER_ADMIN, 1, UINT32_MAX) == 1000);
-    s->level = LEVEL_SHARES;
-    CHECK_EQUAL(submit_many(OWNER_ADMIN, 1, UINT32_MAX), SCHED_QUEUE_MAX - 10000);
+    begin();
+    CHECK(submit_many(OWNER_USER_ROLE, 2900, UINT32_MAX) && s->spec_bytes + JOB_SPEC_MAX > 4u << 20);
+    begin();
+    CHECK(submit_many(OWNER_USER_ROLE, 1, UINT32_MAX) >= 10000 && submit_many(OWNER_ADMIN, 1, UINT32_MAX));
     failover();
     CHECK_EQUAL(s->queue_count, SCHED_QUEUE_MAX);
 }

@@ -12,7 +12,6 @@
 static void begin(void)
 {
     world_with_history();
-    s->level = LEVEL_PLANNING;
     s->now_s = 1800000000;
 }
 
@@ -307,10 +306,6 @@ static void test_limits_and_levels(void)
     }
     pass_s(HOUR_S);
     CHECK(window(name, 1, 0));
-    begin();
-    s->level = LEVEL_PLANNING - 1;
-    CHECK(!license("a", 1, false) && !window("w", 1, 0) && !partition(1, JOB_PARTITION_UP));
-    CHECK(!submit("licenses=a") && is_refused("upgrade finalize") && partition(ALL, JOB_PARTITION_UP));
 }
 
 int main(void)

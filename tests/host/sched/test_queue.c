@@ -6,7 +6,6 @@
 static void begin(void)
 {
     world_with_history();
-    s->level = LEVEL_RECOVERY;
     s->now_s = 1800000000; /* 2027-01-15 08:00 */
 }
 
@@ -45,8 +44,6 @@ static void test_hold_and_release(void)
     CHECK(exit_all(id, 0) == 3 && !job(id).running && !hold(id, false, false));
     CHECK_STRING(job(id).reason, "held by an admin until `job release`");
     CHECK(hold(id, false, true) && exit_all(id, 0) == 1 && job(id).state == JOB_SUCCEEDED && !hold(id, true, true));
-    s->level = SCHED_LEVEL_HISTORY;
-    CHECK(!submit("hold=yes") && !hold(submit(""), true, true) && strstr(world.refusal, "upgrade finalize"));
 }
 
 static void test_requeue_happens_once_and_is_no_failure(void)

@@ -44,7 +44,6 @@ static void test_pages_have_each_unfinished_job_once(void)
 {
     char options[256];
     world_with_history();
-    s->level = LEVEL_RECOVERY;
     for (int i = 0; i < 200; i++) {
         snprintf(options, sizeof options, "cpu=1;note=comment=%0*d", i * 37 % 200, i);
         CHECK(submit(options));

@@ -4,7 +4,6 @@
 static void begin(void)
 {
     world_with_history();
-    s->level = LEVEL_JOB_RANGES;
 }
 
 static void test_a_range_takes_the_nodes_that_are_free_at_its_start(void)

@@ -8,7 +8,6 @@ static bool by_admin;
 static void reset(void)
 {
     world_with_history();
-    s->level = LEVEL_RANK_SETTINGS;
     s->now_s = 1800000000;
     by_admin = true;
 }
@@ -121,9 +120,6 @@ static void test_a_rank_gets_no_more_than_its_job_could(void)
     CHECK(strstr(set(id, "3", JOB_RANK_HOLD, 1), "no rank 3") && !*set(id, "1", JOB_RANK_TIMEOUT, 600000));
     const uint64_t copy = sched_submit(s, &sched_find(s, id)->spec, world.refusal);
     CHECK(copy > id && !sched_item_next(&sched_find(s, copy)->spec, SCHED_RANKS, NULL));
-    s->level = LEVEL_RECOVERY;
-    CHECK(strstr(set(copy, "1", JOB_RANK_HOLD, 1), "upgrade finalize"));
-    CHECK(!submit("nice=1") && !submit("after=1:0") && strstr(world.refusal, "upgrade finalize"));
 }
 
 static void test_too_many_separate_settings_change_nothing(void)

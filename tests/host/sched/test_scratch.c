@@ -4,7 +4,6 @@
 static void begin(void)
 {
     world_with_history();
-    s->level = LEVEL_KEPT_SPECS;
     world.scratch[1] = (struct sched_scratch){.mib = 40, .in_memory = true};
     world.scratch[2].mib = 100;
     world.scratch[3].mib = 1000;

@@ -91,7 +91,7 @@ static void test_a_service_of_release_0_2_never_runs_twice(void)
 {
     world_reset();
     uint64_t id = submit("restart=always");
-    s->level = SCHED_LEVEL_HISTORY;
+    sched_find(s, id)->spec.overlap = SCHED_OVERLAP_UNSET; /* as that release stored it */
     step(0, WORKS);
     world.drained[1] = true;
     plan();

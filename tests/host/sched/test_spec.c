@@ -115,17 +115,15 @@ static void test_new_fields_extend_format_1(void)
     struct sched_spec spec;
     parse("name=a\ncount=2\ncommand=true");
     CHECK(sched_spec_encode(&d.spec, encoded) == sizeof released && memcmp(encoded, released, sizeof released) == 0);
-    CHECK_EQUAL(sched_spec_level(&d.spec), SCHED_LEVEL_FIRST);
+    CHECK_EQUAL(sched_spec_level(&d.spec), LEVEL_PREVIOUS_RELEASE);
     d.spec.mpi = 1;
     d.spec.grace_ms = UINT32_MAX;
     CHECK(sched_spec_decode(encoded, sched_spec_encode(&d.spec, encoded), &spec));
     CHECK(spec.mpi && spec.grace_ms == UINT32_MAX && spec.items_bytes == d.spec.items_bytes);
-    CHECK_EQUAL(sched_spec_level(&spec), SCHED_LEVEL_HISTORY);
-    world_reset();
-    s->level = SCHED_LEVEL_FIRST;
-    CHECK(!sched_admits(s, &spec, world.refusal) && strstr(world.refusal, "upgrade finalize"));
     sched_draft_add(&d, '?', "from a later release");
     CHECK_EQUAL(sched_spec_level(&d.spec), SCHED_LEVEL_UNKNOWN);
+    world_reset();
+    CHECK(!sched_admits(s, &d.spec, world.refusal) && strstr(world.refusal, "upgrade finalize"));
 }
 
 int main(int argc, char **argv)

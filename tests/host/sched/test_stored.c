@@ -64,10 +64,9 @@ static bool note_start(const struct sched_job *of, const struct task_attempt *at
     return true;
 }
 
-static uint64_t start_after_a_loss(uint32_t level, const char *options)
+static uint64_t start_after_a_loss(const char *options)
 {
     world_with_history();
-    s->level = level;
     s->host.archive_attempt = note_start;
     archived_start_ms = UINT64_MAX;
     const struct sched_task *task = sched_find(s, submit(options))->tasks;
@@ -76,7 +75,6 @@ static uint64_t start_after_a_loss(uint32_t level, const char *options)
     plan();
     CHECK_EQUAL(world.commits, commits + 1);
     world.fences[task->row.node] = 0;
-    s->level = LEVEL_TASK_STARTS;
     failover();
     pass_time(60000);
     return archived_start_ms;
@@ -84,10 +82,8 @@ static uint64_t start_after_a_loss(uint32_t level, const char *options)
 
 static void test_a_task_that_is_lost_with_the_scheduler_keeps_its_start(void)
 {
-    CHECK_EQUAL(start_after_a_loss(LEVEL_TASK_STARTS, ""), 1234);
-    CHECK_EQUAL(start_after_a_loss(LEVEL_TASK_STARTS, "checkpoint=1s"), 1234);
-    CHECK_EQUAL(start_after_a_loss(LEVEL_TASK_STARTS - 1, ""), 0);
-    CHECK_EQUAL(start_after_a_loss(LEVEL_TASK_STARTS - 1, "checkpoint=1s"), 0);
+    CHECK_EQUAL(start_after_a_loss(""), 1234);
+    CHECK_EQUAL(start_after_a_loss("checkpoint=1s"), 1234);
 }
 
 int main(void)

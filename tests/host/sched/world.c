@@ -100,7 +100,7 @@ void world_reset(void)
         free(stored[--world.keys]);
     world = (struct world){.nodes = {{(1u << NODES) - 1}}, .fences = {0, 1, 2, 3}};
     s->host = (struct sched_host){.allocate = malloc, .release = free, .commit = commit};
-    s->level = SCHED_LEVEL_FIRST;
+    s->level = LEVEL_PREVIOUS_RELEASE;
     failover();
 }
 
@@ -131,7 +131,6 @@ static bool archive_job(const struct sched_job *of)
 void world_with_history(void)
 {
     world_reset();
-    s->level = SCHED_LEVEL_HISTORY;
     s->host.archive_attempt = archive_attempt;
     s->host.archive_job = archive_job;
 }

@@ -28,7 +28,7 @@ struct world {
 extern struct world world;
 extern struct sched *const s;
 
-/* A cluster at the format level of release 0.2. */
+/* A cluster at LEVEL_PREVIOUS_RELEASE whose scheduler keeps no history. */
 void world_reset(void);
 void world_with_history(void);
 /* Replaces the nodes of a world that has no jobs yet. They are named n1, n2 and so on, in the order of their numbers.

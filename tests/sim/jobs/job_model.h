@@ -66,7 +66,7 @@ const struct sched_spec *draw_update(const struct sched_job *job);
 struct sched_job *draw_job(void);
 
 /* nodes.c */
-/* With 0, there are three nodes, whose numbers depend on `variant` and the format level. */
+/* With 0, there are three nodes, whose numbers depend on `variant`. */
 void nodes_reset(uint32_t count, uint64_t variant);
 uint32_t draw_node(void);
 bool node_is_idle(uint32_t node);

@@ -200,8 +200,8 @@ static void run_seed(void)
         return;
     }
     world_with_history();
-    s->level = draw(4) || node_count > NODES_MAX ? TABLES_LEVEL_NOW : LEVEL_RECOVERY;
-    favours_members = s->level >= LEVEL_MEMBERS && draw(3) == 0;
+    s->level = draw(4) || node_count > NODES_MAX ? TABLES_LEVEL_NOW : LEVEL_PREVIOUS_RELEASE;
+    favours_members = draw(3) == 0;
     rules_reset();
     members_reset();
     nodes_reset(node_count, seed);

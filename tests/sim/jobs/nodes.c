@@ -22,7 +22,7 @@ static uint64_t last_fence, last_checkpoint;
 static struct node_set choose_numbers(uint32_t count, uint64_t variant)
 {
     static const uint32_t sparse[][NODES] = {{1, 65, 256}, {1, 256, 1000}, {64, 65, 1000}, {256, 257, 512}};
-    const bool is_sparse = !count && s->level >= LEVEL_MANY_NODES;
+    const bool is_sparse = !count && variant % 5 != 0;
     struct node_set numbers = {0};
     for (uint32_t i = 0; i < (count ? count : NODES); i++)
         node_set_add(&numbers, is_sparse ? sparse[variant % COUNT(sparse)][i] : i + 1);

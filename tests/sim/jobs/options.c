@@ -206,7 +206,7 @@ const struct sched_spec *draw_submission(void)
     while (draw(2))
         if (!set(keys[draw(COUNT(keys))], NULL))
             return NULL;
-    if (s->level >= LEVEL_LARGE_JOBS && s->last_id % 4 == 1)
+    if (s->last_id % 4 == 1)
         make_large();
     return complete(spec_of(""));
 }

@@ -73,8 +73,7 @@ void note_end(const struct task_row *row, uint32_t cause, uint32_t code)
     const bool is_lost = cause == EXIT_NODE_LOST || cause == TASK_NOT_SAVED;
     const bool has_journal = sched_version(job, row->version)->spec.checkpoint_ms;
     CHECK(row->allocation < ALLOCATIONS_MAX);
-    model_of(row->job)->attempts[row->allocation].is_due =
-        s->level >= LEVEL_KEPT_ATTEMPTS && job->count <= SCHED_SMALL_JOB;
+    model_of(row->job)->attempts[row->allocation].is_due = job->count <= SCHED_SMALL_JOB;
     if (job->members) {
         member_note_end(row, cause);
         return;

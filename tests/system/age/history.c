@@ -113,7 +113,7 @@ static void add_job(struct history_batch *batch, uint64_t id)
 int main(int count, char **words)
 {
     static _Alignas(8) uint8_t bytes[BATCH_BYTES];
-    struct history_batch batch = {.bytes = bytes, .capacity = sizeof bytes, .keeps_index = true};
+    struct history_batch batch = {.bytes = bytes, .capacity = sizeof bytes};
     CHECK(count == 3);
     job_count = strtoull(words[1], NULL, 10);
     end_s = strtoull(words[2], NULL, 10);

@@ -275,7 +275,7 @@ int disk_init_run(const char *name, bool yes, bool data_only)
     err_t err = E_EXISTS;
     if (!data_only)
         err = disks_init(server, DEADLINE_NEVER, (uint32_t)(row - rows), row->serial);
-    const bool adds = err == E_EXISTS && control_storage_takes_disks();
+    const bool adds = err == E_EXISTS;
     if (adds)
         err = disks_add(server, DEADLINE_NEVER, (uint32_t)(row - rows), row->serial);
     if (err == E_OK)

@@ -89,7 +89,7 @@ static int remove_node(enum index_level level, uint64_t number)
     return unlink(path) == 0 || errno == ENOENT ? 0 : errno;
 }
 
-int history_index_drop(void)
+static int drop_root(void)
 {
     return remove_node(INDEX_ROOT, 0);
 }
@@ -107,7 +107,7 @@ static int begin_index(void)
                               .first_group = groups.count ? groups.numbers[groups.count - 1] + 1 : 0};
     free(groups.numbers);
     if (!error)
-        error = history_index_drop();
+        error = drop_root();
     if (!error)
         error = store_remove_tree(INDEX_DIRECTORY);
     if (!error) /* a damaged block cannot be overwritten in part */
@@ -368,7 +368,7 @@ static int build_below(const struct index_node *root, const struct groups *group
         if (!error) {
             error = apply(&change);
             if (error == EBADMSG)
-                (void)history_index_drop();
+                (void)drop_root();
         }
         exclude_writer(false);
     }

@@ -12,7 +12,7 @@
  *   - Where a node is missing, damaged or stale, a search reads every group that the directory lists. A writer that
  *     meets such a node begins a new index.
  *   - A new index is built from the newest group down. The root says how far that has come.
- *   - Below LEVEL_HISTORY_INDEX there is no root, because the next writer may not know the index. */
+ *   - A history that was written below LEVEL_HISTORY_INDEX has no root. */
 #pragma once
 
 #include "history_format.h"

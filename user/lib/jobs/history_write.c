@@ -120,12 +120,10 @@ static bool share_a_file(const struct frame *a, const struct frame *b)
 }
 
 /* Lets the index promise the summaries in `block`, which are of one group. */
-static int announce(const struct history_batch *batch, const struct history_batch *block)
+static int announce(const struct history_batch *block)
 {
     struct digest digest = {0};
     struct job_summary job;
-    if (!batch->keeps_index)
-        return history_index_drop();
     EACH_FRAME(frame, block->bytes, block)
     {
         if (frame_summary(frame, &job))
@@ -152,7 +150,7 @@ static int append(struct history_batch *batch, struct frame *first, uint8_t bloc
         last = frame;
     }
     if (first->kind == FRAME_JOB)
-        TRY(announce(batch, &(struct history_batch){.bytes = block, .used = (uint32_t)used}));
+        TRY(announce(&(struct history_batch){.bytes = block, .used = (uint32_t)used}));
     if (is_spec_part(first))
         history_parts_path(first->job, first->token, path);
     else

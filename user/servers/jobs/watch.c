@@ -44,7 +44,7 @@ static bool watch_next(struct watch *w)
 
 uint32_t format_level(void)
 {
-    static _Atomic uint32_t known;
+    static _Atomic uint32_t known = LEVEL_PREVIOUS_RELEASE; /* below that, this server does not run */
     uint8_t rows[CLUSTER_VERSIONS_ROWS_MAX];
     uint32_t level, bytes;
     if (known < TABLES_LEVEL_NOW &&

@@ -40,8 +40,8 @@ static inline bool sched_item_reaches_process(const char *item)
 /* The bytes that an item takes of the limit of its kind. */
 uint32_t sched_item_cost(char tag, const char *text);
 bool sched_spec_is_small(const struct sched_spec *spec);
-/* False: it exceeds a limit at this format level, which the refusal names. It also takes a draft's. */
-bool sched_spec_fits(const struct sched_spec *spec, uint32_t level, char refusal_out[JOB_TEXT_MAX + 1]);
+/* False: it exceeds a limit, which the refusal names. It also takes a draft's. */
+bool sched_spec_fits(const struct sched_spec *spec, char refusal_out[JOB_TEXT_MAX + 1]);
 /* Encodes all but the items, and returns the size. */
 uint32_t sched_spec_encode_fields(const struct sched_spec *spec, uint8_t to[JOB_SPEC_MAX]);
 /* Fills a zeroed index, and makes `spec` use it. */

@@ -7,7 +7,7 @@
 #include <sched/outcome.h>
 #include <sched/spec.h>
 
-/* Every role can read this key. It exists while the cluster has a relay, and so only from LEVEL_MAIL on. */
+/* Every role can read this key. It exists while the cluster has a relay. */
 #define MAIL_RELAY_KEY    ".shoal/mail-relay"
 #define MAIL_QUEUE_PREFIX ".shoal/jobs/m/"
 #define MAIL_NO_RELAY     "no mail relay is configured"

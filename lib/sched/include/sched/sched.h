@@ -211,7 +211,7 @@ struct sched_experience {
     struct sched_node_experience {
         uint8_t failures; /* since the last success */
         bool has_succeeded;
-    } *nodes;
+    } * nodes;
 };
 
 /* See owners.c. */
@@ -593,7 +593,7 @@ void sched_archive_end(struct sched *s);
 
 static inline bool sched_keeps_history(const struct sched *s)
 {
-    return s->level >= SCHED_LEVEL_HISTORY && s->host.archive_job;
+    return s->host.archive_job;
 }
 
 /* ---- the mail queue: to recount it, the host calls the first after a commit, and the second for each key ---- */

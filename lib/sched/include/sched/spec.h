@@ -218,7 +218,7 @@ static inline uint32_t sched_cutoff_s(const struct sched_spec *spec)
 uint32_t sched_spec_encode(const struct sched_spec *spec, uint8_t to[JOB_SPEC_MAX]);
 /* The result points into `from`. False: malformed, or of a newer format. */
 bool sched_spec_decode(const void *from, uint32_t bytes, struct sched_spec *spec_out);
-/* The lowest format level at which every node understands it. */
+/* The lowest format level at which every node understands it, but at least LEVEL_PREVIOUS_RELEASE. */
 uint32_t sched_spec_level(const struct sched_spec *spec);
 
 /* The text of the item after `item` (NULL: the first) that has this tag (0: any). NULL: no more. */

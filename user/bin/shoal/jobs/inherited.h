@@ -18,7 +18,6 @@ bool inherited_add_umask(struct sched_draft *draft, mode_t mask);
 bool inherited_store_limit(const char *name);
 /* Notes the variables that name a Unix socket of this node, except those for which `is_kept` is true. */
 void inherited_store_sockets(bool (*is_kept)(const char *name));
-/* Needs LEVEL_LONG_ARGUMENTS. */
 void inherited_store_arguments(char *const *arguments);
 
 /* ---- in task-start ---- */

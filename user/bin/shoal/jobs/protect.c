@@ -5,7 +5,7 @@
 #include <control/queue.h>
 
 #define PROTECTION_KEY ".shoal/protect-batch-jobs"
-#define SEVERAL_NODES  " --several-nodes" /* follows the interval in the key, from LEVEL_MEMBERS on */
+#define SEVERAL_NODES  " --several-nodes" /* follows the interval in the key */
 
 static void split_setting(struct protection *p)
 {
@@ -59,8 +59,6 @@ static int change_setting(const char *interval, bool covers_several_nodes, struc
         return setting_exchange(PROTECTION_KEY, interval, p->interval);
     if (!ms)
         return fail("--several-nodes needs an interval, such as 10m"), STATUS_USAGE;
-    if (control_format_level(control()) < LEVEL_MEMBERS)
-        return fail("--several-nodes needs a newer format level; finish the upgrade with `upgrade finalize`");
     char setting[SETTING_BYTES];
     if (snprintf(setting, sizeof setting, "%s" SEVERAL_NODES, interval) >= (int)sizeof setting)
         return fail("the interval '%s' has too many digits", interval), STATUS_USAGE;

@@ -1,7 +1,6 @@
 /* The state of the cluster file system. */
 #include "../private.h"
 
-#include <base/levels.h>
 #include <control/queue.h>
 #include <control/storage.h>
 #include <idl/fs.h>
@@ -98,15 +97,6 @@ const char *control_storage_warning(void)
     return err || !in_memory ? NULL
                              : "/data is in memory, and a power cut loses all its files. No node has a data partition; "
                                "give one a blank disk.";
-}
-
-bool control_storage_takes_disks(void)
-{
-    struct control c;
-    control_open(&c, os_startup_handle(STARTUP_CLUSTER), DEADLINE_NEVER);
-    const uint32_t level = control_format_level(&c);
-    control_close(&c);
-    return level >= LEVEL_SEVERAL_DISKS;
 }
 
 err_t control_storage_scan(void)

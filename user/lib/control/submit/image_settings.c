@@ -39,15 +39,13 @@ static void drop_earlier(struct sched_draft *d)
 }
 
 /* An update that ends the health check also ends its timing. */
-static void drop_unused(struct sched_draft *d, bool is_old_level)
+static void drop_unused(struct sched_draft *d)
 {
     if (sched_spec_health(&d->spec))
         return;
     for (enum setting setting = INTERVAL; setting < HEALTH; setting++)
         if (!sched_draft_has(d, keys[setting]))
             *number_of(&d->spec, setting) = 0;
-    if (is_old_level) /* a node of release 0.4 would run SCHED_NONE */
-        sched_draft_remove_all(d, SCHED_HEALTH);
 }
 
 static void supply(struct sched_spec *spec, enum setting setting, uint64_t value, uint32_t least)
@@ -80,26 +78,15 @@ static bool supply_health(struct sched_draft *d, const struct image_settings *im
                             "the image's health check is too long for a job; give --health COMMAND or --health none");
 }
 
-static bool is_at_old_level(const struct control_submission *s)
-{
-    return s->level && s->level < LEVEL_CONTAINERS;
-}
-
 static bool supply_all(struct control_submission *s, const struct image_settings *image)
 {
     struct sched_spec *spec = &s->draft.spec;
     const char *name = image_setting(image, IMAGE_STOP_SIGNAL, NULL);
     const uint32_t signal = name ? sched_signal_number(name) : 0;
-    const bool has_signal = signal && signal != SIGTERM;
     const bool takes_check =
         spec->restart == JOB_RESTART_ALWAYS && !spec->allocation && !sched_item_next(spec, SCHED_HEALTH, NULL);
     const char *check = takes_check ? image_setting(image, IMAGE_CHECK, NULL) : NULL;
-    if ((has_signal || check) && is_at_old_level(s)) {
-        control_warn(s->control,
-                     "warning: the image's stop signal and health check apply only after `upgrade finalize`");
-        return true;
-    }
-    if (has_signal)
+    if (signal && signal != SIGTERM)
         supply(spec, STOP_SIGNAL, signal, 0);
     return !check || supply_health(&s->draft, image, check);
 }
@@ -123,7 +110,7 @@ static bool review_volumes(struct control_submission *s, const struct image_sett
         }
         (void)sched_volume_read(item, &given[count]);
         if (sched_path_is_in_mount(given[count].source) && !shoal_net_has_mounts()) {
-            free(given); /* without this check, a scheduler of release 0.6 could meet the job */
+            free(given);
             return sched_draft_fail(d, "volume %.70s: the cluster has no NFS mounts", item);
         }
         writes |= !given[count++].is_read_only;
@@ -169,6 +156,6 @@ err_t image_settings_apply(struct control_submission *s, const struct sched_spec
     if (!err && (!supply_all(s, &image) || !review_volumes(s, &image, name)))
         err = E_INVALID;
     free(image.text);
-    drop_unused(&s->draft, is_at_old_level(s));
+    drop_unused(&s->draft);
     return err;
 }

@@ -1,6 +1,5 @@
 /* Decides which files travel with a job: its program, an interpreter's script, and the `file` options. A task sees its
- * copy under the file's own path. An argument that names the file is replaced by the path of the copy all the same,
- * which nodes of release 0.2 need. */
+ * copy under the file's own path. An argument that names the file is replaced by the path of the copy all the same. */
 #include <abi/info.h>
 #include <abi/mounts.h>
 #include <abi/roles.h>
@@ -143,10 +142,9 @@ static void read_head(const char *path, char head[HEAD_BYTES])
     }
 }
 
-static bool can_show_at_path(const struct control_submission *s, const struct input *input)
+static bool can_show_at_path(const struct input *input)
 {
-    return s->level >= SCHED_LEVEL_HISTORY && input->hash[0] && strcmp(base_name(input->path), input->name) == 0 &&
-           !strchr(input->path, '\n');
+    return input->hash[0] && strcmp(base_name(input->path), input->name) == 0 && !strchr(input->path, '\n');
 }
 
 /* A script in /data finds its neighbours through $0, so it runs under its own path. */
@@ -168,7 +166,7 @@ static bool add_copy(struct control_submission *s, struct input *input)
     int error = store_hash_file(input->path, input->hash);
     if (error)
         return sched_draft_fail(&s->draft, "%s: %s", input->path, strerror(error));
-    input->keeps_path = can_show_at_path(s, input) && is_shared_script(input);
+    input->keeps_path = can_show_at_path(input) && is_shared_script(input);
     snprintf(item, sizeof item, "%s%s", input->hash, input->name);
     return sched_draft_add(&s->draft, SCHED_FILE, item);
 }
@@ -464,13 +462,6 @@ err_t inputs_resolve(struct control_submission *s, const struct sched_spec *sour
     return E_OK;
 }
 
-static bool path_fits(const struct control_submission *s, const char *path, uint32_t paths_bytes)
-{
-    if (s->level < LEVEL_LARGE_JOBS)
-        return s->draft.spec.items_bytes + strlen(path) + sizeof "p" < SCHED_ITEMS_MAX;
-    return paths_bytes + sched_item_cost(SCHED_PATH, path) <= SCHED_PATHS_BYTES_MAX;
-}
-
 /* A job that fits without the paths is not refused for them. */
 bool inputs_add_paths(struct control_submission *s)
 {
@@ -484,9 +475,9 @@ bool inputs_add_paths(struct control_submission *s)
         bytes += s->inputs[i].keeps_path ? sched_item_cost(SCHED_PATH, s->inputs[i].path) : 0;
     for (uint32_t i = 0; i < s->input_count; i++) {
         const struct input *input = &s->inputs[i];
-        if (!can_show_at_path(s, input))
+        if (!can_show_at_path(input))
             continue;
-        if (!input->keeps_path && !path_fits(s, input->path, bytes)) {
+        if (!input->keeps_path && bytes + sched_item_cost(SCHED_PATH, input->path) > SCHED_PATHS_BYTES_MAX) {
             if (!left++)
                 first_left = input->path;
             continue;

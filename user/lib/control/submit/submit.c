@@ -229,7 +229,7 @@ static err_t resolve(struct control_submission *s, const struct sched_draft *sou
 {
     struct sched_spec *spec = &s->draft.spec;
     control_draft_init(&s->draft);
-    if (!sched_spec_fits(&source->spec, LEVEL_LARGE_JOBS, s->draft.error)) /* before any file or job is looked up */
+    if (!sched_spec_fits(&source->spec, s->draft.error)) /* before any file or job is looked up */
         return E_INVALID;
     *spec = source->spec;
     spec->items = s->draft.items;
@@ -259,17 +259,15 @@ static err_t resolve(struct control_submission *s, const struct sched_draft *sou
         return E_INVALID;
     if (!inputs_add_paths(s))
         return E_INVALID;
-    if (spec->mpi && !spec->allocation && s->level >= LEVEL_STEP_AGENTS &&
-        getentropy(&spec->agents_secret, sizeof spec->agents_secret) != 0)
+    if (spec->mpi && !spec->allocation && getentropy(&spec->agents_secret, sizeof spec->agents_secret) != 0)
         return control_fail(s->control, E_IO, "no random number for the job's agents: %s", strerror(errno));
     warn_of_unsent_mail(s, source);
     warn_of_changes_on_nfs(s);
-    if (s->level && sched_spec_level(spec) > s->level) /* a scheduler of release 0.2 would ignore the option */
+    if (s->level && sched_spec_level(spec) > s->level) /* a scheduler of the previous release may not know the option */
         return control_fail(
             s->control, E_CONFLICT,
             "an option of this job needs a newer format level; finish the upgrade with `upgrade finalize`");
-    const uint32_t level = s->level ? s->level : LEVEL_LARGE_JOBS; /* if it is unknown, the scheduler decides */
-    return sched_spec_fits(spec, level, s->draft.error) ? E_OK : E_INVALID;
+    return sched_spec_fits(spec, s->draft.error) ? E_OK : E_INVALID;
 }
 
 static err_t make(struct control *c, const struct job_summary *updated, const struct sched_spec *kept,

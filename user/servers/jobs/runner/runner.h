@@ -317,7 +317,6 @@ bool reach_record(const struct task *task, uint64_t journal, uint32_t kinds);
 /* What the task has done since this checkpoint, or with 0 since its start. */
 uint32_t reach_since(const struct task *task, uint64_t checkpoint);
 /* Whether others may depend on the changes to /data of a task that has done this. */
-bool reach_is_outside(const struct task *task, uint32_t kinds);
 void reach_note(const struct task *task, uint32_t kinds, bool repeats);
 
 /* witness.c: both block. The first is for a prepared process. If the mark has a journal, it adds the task. */

@@ -201,7 +201,7 @@ static void run(struct task *task)
     archive_log(task);
     watched_finish(task);
     const bool was_preempted = task->row.stop == TASK_STOP_PREEMPT && task->terminate_at && !task->stop_cause;
-    if (was_preempted && task->keeping.gave_up && task->end.cause < TASK_MOVED && format_level() >= LEVEL_RECOVERY)
+    if (was_preempted && task->keeping.gave_up && task->end.cause < TASK_MOVED)
         task->end = (struct spawn_end){.cause = TASK_NOT_SAVED};
     enter_phase(task, PHASE_DONE);
 }

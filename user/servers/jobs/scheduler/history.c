@@ -8,7 +8,6 @@
  *
  * shared.lock is held only briefly. The writer blocks on /data under history_files, and never holds both. */
 #include <base/assert.h>
-#include <base/levels.h>
 #include <errno.h>
 #include <jobs/history.h>
 
@@ -192,7 +191,7 @@ void history_start(void)
 
 static bool has_news(void)
 {
-    return sched_keeps_history(sched) && (sched->archive_news || queue.used);
+    return sched->archive_news || queue.used;
 }
 
 static void begin_round(void)
@@ -202,7 +201,6 @@ static void begin_round(void)
     ASSERT(rounds_begun == rounds_ended && !shared.writing && !shared.batch.used);
     struct history_batch empty = shared.batch;
     shared.batch = queue;
-    shared.batch.keeps_index = sched->level >= LEVEL_HISTORY_INDEX;
     shared.writing = true;
     queue = empty;
     os_cond_signal(&shared.work);

@@ -8,7 +8,6 @@
  * than the snapshot counts as used. The sweep's thread blocks on /data, and takes history_files to change the history.
  */
 #include <base/assert.h>
-#include <base/levels.h>
 #include <jobs/checkpoint.h>
 #include <os/setting.h>
 #include <stdatomic.h>
@@ -41,7 +40,7 @@ void sweep_expire(void)
 {
     const char *setting = os_setting("job_history_days");
     uint64_t kept_s = (setting ? strtoull(setting, NULL, 10) : HISTORY_DAYS) * 86400;
-    if (sched->now_ms < expiry_due_ms || !sched_keeps_history(sched) || !sched->last_id)
+    if (sched->now_ms < expiry_due_ms || !sched->last_id)
         return;
     expiry_due_ms = sched->now_ms + EXPIRY_MS;
     sched_age(sched, kept_s);
@@ -97,8 +96,7 @@ static void sweep_thread(void)
     if (error)
         os_log_error("jobs: cannot index the history, so queries read more of it: %s", strerror(error));
     log_failure("inputs", inputs_sweep());
-    if (snapshot.has_history)
-        log_failure("checkpoints", checkpoint_sweep(checkpoints_unused_up_to));
+    log_failure("checkpoints", checkpoint_sweep(checkpoints_unused_up_to));
     if (snapshot.expires) {
         log_failure("jobs", expiry_remove_jobs());
         log_failure("attempts", expiry_trim_attempts());
@@ -127,10 +125,8 @@ static bool take_snapshot(void)
     if (!snapshot.used || !snapshot.services || !note_movables() || !inputs_watch())
         return false;
     snapshot.last_id = sched->last_id;
-    snapshot.has_history = sched_keeps_history(sched);
     snapshot.expires = is_expiry_due;
     is_expiry_due = false;
-    snapshot.has_index = sched->level >= LEVEL_HISTORY_INDEX;
     snapshot.is_thorough = snapshot.expires && sched->now_ms >= thorough_due_ms;
     if (snapshot.is_thorough)
         thorough_due_ms = sched->now_ms + THOROUGH_MS;

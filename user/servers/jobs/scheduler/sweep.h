@@ -7,7 +7,7 @@
 
 extern struct sweep_snapshot {
     uint64_t last_id, salt;
-    bool has_history, has_index, expires;
+    bool expires;
     bool is_thorough;              /* it also looks for what only a fault leaves */
     struct history_name *services; /* that have restarted tasks */
     size_t service_count;
@@ -16,7 +16,7 @@ extern struct sweep_snapshot {
     struct movable {
         uint64_t task; /* a job has one with the rank JOB_TASKS_MAX, before which are those of its tasks that go on */
         uint32_t unused_up_to;
-    } *movables; /* sorted */
+    } * movables; /* sorted */
     size_t movable_count;
 } snapshot;
 

@@ -152,13 +152,10 @@ static bool log_is_used(const char *path, void *young)
            !is_expired((uint64_t)status.st_mtime) || history_find(id, &job) != ENOENT;
 }
 
-/* They are left by a scheduler that ended halfway, or by the loss of the tables. Without a history, a job's logs go
- * when it leaves the tables. */
+/* They are left by a scheduler that ended halfway, or by the loss of the tables. */
 int expiry_remove_logs(void)
 {
     struct bloom young;
-    if (!snapshot.has_history)
-        return store_sweep_logs(is_in_tables, NULL);
     if (!snapshot.is_thorough || !first_kept_s)
         return 0;
     int error = bloom_create(&young, 0, snapshot.salt);
@@ -190,7 +187,5 @@ int expiry_trim_attempts(void)
 
 int expiry_keep_index(void)
 {
-    if (snapshot.has_index)
-        return history_index_build(snapshot.is_thorough, exclude_writer);
-    return snapshot.has_history ? history_index_drop() : 0;
+    return history_index_build(snapshot.is_thorough, exclude_writer);
 }

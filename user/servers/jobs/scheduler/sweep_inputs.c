@@ -170,7 +170,7 @@ static int read_kept(struct pass *pass, uint64_t mask, uint64_t bits)
         forget_kept(pass);
         *pass = (struct pass){.mask = mask, .bits = bits};
         error = bloom_create(&pass->kept, history_inputs_estimate(), snapshot.salt);
-        if (!error && snapshot.has_history)
+        if (!error)
             error = history_inputs(&pass->position, note_kept, pass);
     }
     return error == EBADMSG ? 0 : error;
@@ -202,7 +202,7 @@ int inputs_sweep(void)
             error = remove_unused(&pass);
             bits++;
         }
-        if (error || mask || snapshot.expires || !snapshot.has_history)
+        if (error || mask || snapshot.expires)
             forget_kept(&pass);
     }
     return error;

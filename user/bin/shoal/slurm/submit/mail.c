@@ -44,7 +44,7 @@ void mail_translate(struct sched_draft *draft)
     char text[MAIL_TYPES_BYTES];
     if (!request.mail_types && !request.mail_users)
         return;
-    if (!control_has_mail_relay(control()->cluster) || control_format_level(control()) < LEVEL_MAIL) {
+    if (!control_has_mail_relay(control()->cluster)) {
         mail_warn_of_options(MAIL_NO_RELAY);
         return;
     }

@@ -90,10 +90,6 @@ struct node_set slurm_partition_choose(struct sched_draft *draft, const char *na
     struct node_set nodes;
     if (!list[0] && !first)
         return *slurm_nodes();
-    if (list[0] && list[1] && !slurm_has_full_queueing()) {
-        slurm_warn("warning: until `upgrade finalize`, a job waits in one partition; it is %s", list[0]);
-        list[1] = NULL;
-    }
     names = existing(list[0] ? list : split_list(first->name, ","), &nodes);
     if (names && !given)
         draft_set(draft, "partition", "%s", names);

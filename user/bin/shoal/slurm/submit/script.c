@@ -1,7 +1,6 @@
 /* A batch script: its text, directives and arguments. */
 #include "submit.h"
 
-#include <base/levels.h>
 #include <base/saved_text.h>
 #include <control/queue.h>
 #include <shoal/mounts.h>
@@ -80,7 +79,7 @@ static void add_arguments(struct sched_draft *draft, char **arguments)
     if (bytes > ARGUMENTS_MAX)
         slurm_submission_fails(
             text_of("the script's arguments exceed %u KiB; put them in a file", ARGUMENTS_MAX >> 10));
-    if (bytes > SHORT_ARGUMENTS_BYTES && control_format_level(control()) >= LEVEL_LONG_ARGUMENTS) {
+    if (bytes > SHORT_ARGUMENTS_BYTES) {
         inherited_store_arguments(arguments);
         return;
     }

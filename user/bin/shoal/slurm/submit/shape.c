@@ -48,7 +48,6 @@ static void add_features(struct sched_draft *draft, const char *list)
     }
 }
 
-/* Only then is it certain to have LEVEL_MANY_NODES. */
 static bool has_high_nodes(void)
 {
     return !node_set_fits_mask(slurm_nodes());
@@ -151,8 +150,7 @@ static bool may_grow(const struct sched_draft *draft)
     for (size_t i = 0; i < sizeof keys / sizeof *keys; i++)
         if (sched_draft_has(draft, keys[i]))
             return false;
-    return request.nodes && !request.tasks && !request.uses_min_nodes && draft->spec.restart != JOB_RESTART_ALWAYS &&
-           slurm_has_ranges();
+    return request.nodes && !request.tasks && !request.uses_min_nodes && draft->spec.restart != JOB_RESTART_ALWAYS;
 }
 
 struct slurm_shape shape_choose(struct sched_draft *draft, struct node_set partition)

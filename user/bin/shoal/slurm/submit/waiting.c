@@ -24,17 +24,6 @@ const struct cli_option sbatch_waiting_options[] = {
     CLI_MORE(slurm_common),
 };
 
-bool slurm_has_full_queueing(void)
-{
-    const uint32_t level = control_format_level(control());
-    return !level || level >= LEVEL_RANK_SETTINGS;
-}
-
-bool slurm_has_ranges(void)
-{
-    return control_format_level(control()) >= LEVEL_JOB_RANGES;
-}
-
 /* ---- dependencies ---- */
 
 static _Noreturn void dependency_fails(const char *problem, const char *word)
@@ -194,8 +183,6 @@ static void add_min_time(struct sched_draft *draft)
         slurm_die("Invalid --time-min specification: %s", min_time);
     else if (draft->spec.timeout_ms && minutes * 60000 > draft->spec.timeout_ms)
         slurm_die("--time-min is above --time");
-    else if (!slurm_has_ranges())
-        slurm_warn("warning: --time-min has no effect until `upgrade finalize`");
     else if (deadline && !draft->spec.timeout_ms && time(NULL) + (time_t)minutes * 60 >= deadline_of(deadline))
         slurm_die("--time-min ends after --deadline");
     else if (minutes && draft->spec.restart != JOB_RESTART_ALWAYS)
@@ -214,10 +201,8 @@ void waiting_translate(struct sched_draft *draft)
         add_min_time(draft);
     if (priority)
         draft_set(draft, "priority", "%s", strcasecmp(priority, "top") == 0 ? "1000" : priority);
-    if (nice_value && (strcmp(nice_value, "0") == 0 || slurm_has_full_queueing()))
+    if (nice_value)
         draft_set(draft, "nice", "%s", nice_value);
-    else if (nice_value)
-        slurm_warn("warning: --nice has no effect until `upgrade finalize`");
     if (request.is_held)
         draft_set(draft, "hold", "yes");
 }

@@ -13,10 +13,6 @@ void waiting_translate(struct sched_draft *draft);
 void request_add_deadline(struct sched_draft *draft, const char *text);
 /* As --dependency takes them; empty if there are none. It is a brief_text(). */
 const char *slurm_dependency_text(const struct sched_spec *spec);
-/* Whether the cluster's format level has nice values and lists of partitions. */
-bool slurm_has_full_queueing(void);
-/* The same for ranges of nodes and minimum time limits. */
-bool slurm_has_ranges(void);
 
 /* partitions.c: the first partition of a job's list that has the node. */
 const char *slurm_partition_on(const char *names, uint32_t node);

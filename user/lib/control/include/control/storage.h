@@ -17,8 +17,7 @@ err_t control_storage_read(struct control *c, struct control_storage *out);
 void control_storage_json(struct json *j, const struct control_storage *storage);
 /* NULL, or a warning that /data is kept in memory. Asks no other node. */
 const char *control_storage_warning(void);
-bool control_storage_takes_disks(void); /* the format level permits several on a node */
-err_t control_storage_scan(void);       /* as fs.scan */
+err_t control_storage_scan(void); /* as fs.scan */
 
 /* Neither the node's drain nor its next reboot will move data. */
 err_t control_storage_keep(struct control *c, uint32_t node);

@@ -86,7 +86,6 @@ void history_remember_files(void);
 struct history_batch {
     uint8_t *bytes; /* aligned to 8 */
     uint32_t used, capacity;
-    bool keeps_index; /* from LEVEL_HISTORY_INDEX on; otherwise a write drops the index */
 };
 
 /* These three do not block. False: the batch is full. `alone`: the job has many attempts, and gets its own file; it
@@ -120,4 +119,3 @@ int history_remove(const struct job_summary *jobs, uint32_t count);
  * groups and what the newest groups have gained behind its back. It may run beside the writer, which it excludes for
  * one short step at a time. After an error, the next call continues. */
 int history_index_build(bool checks, void (*exclude_writer)(bool excludes));
-int history_index_drop(void);

@@ -15,5 +15,5 @@ struct spec_link {
 /* Produces the `spec` of scheduler.submit, update or explain. A large specification is staged for that. */
 err_t spec_send(struct spec_link link, const struct sched_spec *spec, uint8_t message_out[JOB_SPEC_MAX],
                 uint32_t *bytes_out);
-/* Reads an encoded specification of any size, which the caller frees. It needs a scheduler of LEVEL_LARGE_JOBS. */
+/* Reads an encoded specification of any size, which the caller frees. */
 err_t spec_fetch(struct spec_link link, uint64_t job, uint32_t version, uint8_t **encoded_out, uint32_t *bytes_out);

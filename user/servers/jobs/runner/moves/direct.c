@@ -88,8 +88,7 @@ enum direct_outcome direct_send(struct task *task, const char *options, char rea
     struct direct_answer answer;
     handle_t done = HANDLE_NONE;
     int status = MOVER_FAILED;
-    if (format_level() < LEVEL_RECOVERY || !step(task, DIRECT_BEGIN, (struct task_usage){0}, &answer) ||
-        !answer.arrival.node)
+    if (!step(task, DIRECT_BEGIN, (struct task_usage){0}, &answer) || !answer.arrival.node)
         return DIRECT_FAILED;
     const err_t err = open_pipes(&answer.arrival, &task->keeping.stream, &done);
     if (err)

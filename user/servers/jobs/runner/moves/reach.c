@@ -1,6 +1,5 @@
 /* What a task with checkpoints has done that no undo takes back. The scheduler keeps that; see lib/sched/moves/reach.c.
  */
-#include <base/levels.h>
 #include <idl/moves.h>
 
 #include "runner/runner.h"
@@ -36,12 +35,6 @@ uint32_t reach_since(const struct task *task, uint64_t checkpoint)
 {
     uint32_t since;
     return exchange(task, checkpoint, 0, &since) ? since : (1u << DEEDS) - 1;
-}
-
-/* Below LEVEL_RECOVERY the record is incomplete, and a service probably has clients. */
-bool reach_is_outside(const struct task *task, uint32_t kinds)
-{
-    return kinds || (format_level() < LEVEL_RECOVERY && task->job->spec.restart == JOB_RESTART_ALWAYS);
 }
 
 void reach_note(const struct task *task, uint32_t kinds, bool repeats)

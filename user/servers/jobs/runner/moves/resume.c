@@ -239,7 +239,7 @@ int movable_restore(struct task *task, const char *item, uint64_t number, bool i
         strlcpy(reason, "it has changed files on NFS since then, and nothing undoes such changes", MOVE_REASON_MAX + 1);
         return MOVER_CANNOT_UNDO;
     }
-    const bool has_reached = !is_exact && reach_is_outside(task, task->keeping.reached);
+    const bool has_reached = !is_exact && task->keeping.reached;
     const char options[] = {task->job->spec.checkpoint_ms ? 'j' : '-', is_exact ? 'e' : '-', has_reached ? 'w' : '-',
                             0};
     task->keeping.is_restored = true;
@@ -300,7 +300,7 @@ static bool fail_to_go_back(struct task *task, int status, const char *reason, s
 /* Leaves the task before its first instruction. Returns 0 or an enum mover_status. */
 static int undo_attempt(struct task *task, const char *item, char reason[MOVE_REASON_MAX + 1])
 {
-    const char *options = reach_is_outside(task, task->keeping.reached) ? "uw" : "u";
+    const char *options = task->keeping.reached ? "uw" : "u";
     int status = prepare_to_go_back(task, item, false, reason);
     if (!status && keeps_journals(task))
         status = mover_run(task, "begin", first_journal(task), task->row.attempt, options, reason);

@@ -144,19 +144,8 @@ static struct task *await_batch(void)
     return batch;
 }
 
-/* Returns the length of the text, which replaces the runs. */
-static uint32_t strip_runs(char *runs, uint32_t bytes)
-{
-    uint32_t used = 0;
-    for (uint32_t at = 0, count; at < bytes; at += LOG_RUN_HEADER + count, used += count) {
-        count = log_run_read(runs + at).bytes;
-        memmove(runs + used, runs + at + LOG_RUN_HEADER, count);
-    }
-    return used;
-}
-
 /* Writes a copy, so that the task can go on meanwhile. */
-static int write_record(FILE *segment, struct task *task, bool is_format_1)
+static int write_record(FILE *segment, struct task *task)
 {
     struct output *o = &task->output;
     os_mutex_lock(&runner.lock);
@@ -173,18 +162,11 @@ static int write_record(FILE *segment, struct task *task, bool is_format_1)
     os_mutex_unlock(&runner.lock);
     if (!copy)
         return ENOMEM;
-    if (is_format_1) {
-        record.magic = LOG_FORMAT_1;
-        record.bytes = strip_runs(copy, record.bytes);
-    }
     const struct log_record first = {LOG_RESUMED, record.rank, record.allocation, sizeof resumption, 0};
-    bool needed = record.bytes || !is_format_1;
-    if (resumption.allocation &&
-        (fwrite(&first, sizeof first, 1, segment) != 1 || fwrite(&resumption, sizeof resumption, 1, segment) != 1))
-        needed = false;
-    bool written = !needed ? !ferror(segment)
-                           : (fwrite(&record, sizeof record, 1, segment) == 1 &&
-                              fwrite(copy, 1, record.bytes, segment) == record.bytes);
+    bool written = !resumption.allocation || (fwrite(&first, sizeof first, 1, segment) == 1 &&
+                                              fwrite(&resumption, sizeof resumption, 1, segment) == 1);
+    written = written && fwrite(&record, sizeof record, 1, segment) == 1 &&
+              fwrite(copy, 1, record.bytes, segment) == record.bytes;
     int error = written ? 0 : errno;
     free(copy);
     return error;
@@ -215,13 +197,11 @@ static bool is_limited(const struct local_job *job)
 static int write_batch(struct task *batch)
 {
     const struct local_job *job = batch->job;
-    bool is_format_1 = format_level() < SCHED_LEVEL_HISTORY;
-    struct log_writer w = {.job = job->id, .token = job->spec.token, .reader = STORE_ANYONE};
+    struct log_writer w = {.job = job->id,
+                           .token = job->spec.token,
+                           .reader = cluster_user(job->spec.classes),
+                           .limit_bytes = job->spec.restart == JOB_RESTART_ALWAYS ? service_log_bytes() : 0};
     FILE *segment;
-    if (!is_format_1) {
-        w.reader = cluster_user(job->spec.classes);
-        w.limit_bytes = job->spec.restart == JOB_RESTART_ALWAYS ? service_log_bytes() : 0;
-    }
     snprintf(w.name, sizeof w.name, "%u-%llx-%u", job_server.node, (unsigned long long)runner.fence, generation);
     int error = store_log_append(&w, &segment);
     if (error)
@@ -230,7 +210,7 @@ static int write_batch(struct task *batch)
     if (is_limited(job) && quotas_enforce(shoal_fd_handle(fileno(segment)), DEADLINE_NEVER))
         error = EIO;
     for (struct task *task = batch; task && !error; task = task->next_in_batch)
-        error = write_record(segment, task, is_format_1);
+        error = write_record(segment, task);
     if (fclose(segment) != 0 && !error)
         error = errno;
     if (error && (!was_empty || store_log_remove(job->id, job->spec.token, w.segment) != 0))

@@ -20,16 +20,11 @@
 #define COPIES_MAX      128u
 #define COPIED_MAX      (2u << 20)
 
-/* Release 0.2 shows only one record of an attempt. Until the upgrade is finalized, output is stored when the task ends
- * or when there is more of it than that release kept. */
-#define OUTPUT_MAX_FORMAT_1 ((1u << 20) + (16u << 10))
-
 static uint32_t node_bytes; /* the capacity of all buffers */
 
 static bool is_full(const struct output *o)
 {
-    uint32_t most = format_level() >= SCHED_LEVEL_HISTORY ? OUTPUT_MAX : OUTPUT_MAX_FORMAT_1;
-    return o->used >= (node_bytes < NODE_OUTPUT_MAX ? most : OUTPUT_MIN);
+    return o->used >= (node_bytes < NODE_OUTPUT_MAX ? OUTPUT_MAX : OUTPUT_MIN);
 }
 
 static bool make_room(struct output *o, uint32_t bytes)
@@ -81,7 +76,7 @@ void output_release(struct output *o, uint64_t offset)
 
 void output_schedule(struct output *o)
 {
-    if (o->used && !o->is_held && format_level() >= SCHED_LEVEL_HISTORY)
+    if (o->used && !o->is_held)
         archive_by(o, os_deadline_ms(o->used >= OUTPUT_BATCH ? 0 : OUTPUT_DELAY_MS));
 }
 

@@ -5,7 +5,6 @@
  * It runs where the submitter ran. In the submitter's own image it comes after `image run`, so paths mean the same and
  * the stored variables override the image's. Otherwise it comes first. */
 #include <abi/mounts.h>
-#include <base/levels.h>
 #include <images/start.h>
 #include <jobs/output_files.h>
 #include <jobs/umask.h>
@@ -39,8 +38,7 @@ static bool shares(const struct task *task, char tag)
 static bool goes_back(const struct task *task, char tag)
 {
     const struct sched_spec *spec = &task->job->spec;
-    return output_file_goes_back(spec, sched_item_next(spec, tag, NULL)) && !shares(task, tag) &&
-           format_level() >= LEVEL_SAVED_NFS;
+    return output_file_goes_back(spec, sched_item_next(spec, tag, NULL)) && !shares(task, tag);
 }
 
 /* A health check gets only the variables. */

@@ -60,9 +60,7 @@ static bool open_table(const struct task *task, uint32_t flags, struct step_tabl
 /* False: it is worth another try. */
 static bool store(struct batch *b)
 {
-    int error = 0;
-    if (format_level() >= LEVEL_STEP_HISTORY)
-        error = step_history_append(b->job, b->token, b->reader, &b->list);
+    const int error = step_history_append(b->job, b->token, b->reader, &b->list);
     return !error || error == ENOENT || error == EROFS;
 }
 

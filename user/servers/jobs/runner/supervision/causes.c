@@ -50,8 +50,6 @@ static struct finding examine(const struct task *task, struct spawn_end end)
         f.end = (struct spawn_end){.cause = task->stop_cause};
     else if (is_own && !is_routine && had_memory_kill(task))
         f.end = (struct spawn_end){.cause = EXIT_MEMORY};
-    if (format_level() < LEVEL_JOB_REPORTS)
-        return f;
     if (f.end.cause == EXIT_MEMORY && f.end.code != EXIT_MEMORY_NODE)
         f.end.code = ending_of_memory(spec->memory_bytes);
     else if (f.end.cause == TASK_TIMED_OUT)

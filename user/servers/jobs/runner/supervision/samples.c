@@ -48,8 +48,7 @@ static void store_thread(void)
 
 static void store_later(const struct task *task)
 {
-    struct series_copy *copy =
-        waiting_count < WAITING_MAX && format_level() >= LEVEL_JOB_REPORTS ? malloc(sizeof *copy) : NULL;
+    struct series_copy *copy = waiting_count < WAITING_MAX ? malloc(sizeof *copy) : NULL;
     if (!copy || (!waiting && !thread_start(store_thread))) {
         free(copy);
         return;
