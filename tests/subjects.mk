@@ -93,7 +93,7 @@ TESTS_BY_PATH += \
   user/bin/mover/nfs/%=site \
   user/bin/mover/%=units,sim,moves,checkpoints,members,members-mpi,linux-moves,releases \
   lib/agent/%,user/bin/shoal/steps/%=units,sim,slurm,mpi,mpi-moves,full-nodes \
-  user/bin/mpi-rank/%,user/lib/mpi/%=units,mpi,mpi-debian-13
+  user/bin/mpi/%,user/lib/mpi/%=units,mpi,mpi-debian-13
 
 # Files and images.
 TESTS_BY_PATH += \

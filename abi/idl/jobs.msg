@@ -123,3 +123,9 @@ op balance_among 100 "As `balance`, for a struct node_set of abi/node_set.h"
   in  bytes nodes[128]
   out u32 node
   fail E_INVALID
+
+op processes 110 "For the agents of an MPI job that has a task on this node: the process service that cluster.node_service would give the job if it had the class nodes. The caller needs the same rights as for `exec`"
+  in  u64 job
+  in  handle authority
+  out handle endpoint
+  fail E_NOT_FOUND, E_NO_RIGHT, E_NO_MEMORY

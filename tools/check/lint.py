@@ -18,7 +18,7 @@ MODULE_FOLDERS = "tools:tools/build:tools/check"
 PARSING_FLAG = re.compile(r"-(I|D|U|std=|-target=|nostd(lib)?inc|ffreestanding|fshort-wchar|m(sse|ssse|aes|pclmul|avx))")
 HOST_FLAGS = ["-std=gnu23", "-D_GNU_SOURCE=", "-Iabi/include", "-idirafter", "user/sdk/include", "-Iuser/libos/include",
               "-Ilib/base/include", "-Iuser/bin/bench", "-Ibuild/gen", "-Itests/system/programs/probes"]
-BUILT_FOR_LINUX = ("tests/", "user/bin/mpi-rank/server/")  # programs here may have only Linux's C library
+BUILT_FOR_LINUX = ("tests/", "user/bin/mpi/server/")  # programs here may have only Linux's C library
 MEASURED = ("tests/bench/", "user/bin/bench/")  # recorded figures hold only while these programs stay as they are
 SHELL_SCRIPT = re.compile(rb"#!.*\b(ba)?sh$")
 FLAGS_WITH_PATH = ("-isystem", "-include", "-iquote", "-idirafter")

@@ -71,7 +71,7 @@ struct sched_task *retry_start(struct sched *s, struct sched_job *job, uint32_t 
     struct sched_retry *retry = first_in_use(job);
     const uint32_t n = first_bit(retry);
     struct sched_task *task = task_find(job, retry->first + n);
-    retry->bits[n / 8] &= (uint8_t) ~(1u << n % 8);
+    retry->bits[n / 8] &= (uint8_t)~(1u << n % 8);
     job->requeued--;
     if (task) { /* only after damage: it is not queued twice */
         store_retry(s, job, retry, NULL);

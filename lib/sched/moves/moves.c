@@ -168,7 +168,7 @@ bool moves_continue(struct sched *s, struct sched_task *task, uint64_t *delay_ms
     const bool resumes = move->exact || was_resuming || (has_journal && was_interrupted);
     const bool continues = moves_is_wanted(task) && row->cause != TASK_UNRESTORABLE && (resumes || was_asked);
     const bool has_failed = was_resuming && !was_asked && !was_interrupted;
-    row->flags &= (uint8_t) ~(TASK_LEAVING | TASK_RESUMING);
+    row->flags &= (uint8_t)~(TASK_LEAVING | TASK_RESUMING);
     if (has_failed)
         moves_note_failed_restore(task->move);
     else

@@ -7,8 +7,6 @@
 
 #include <abi/cluster.h>
 
-#define GANG_WITHOUT_AGENTS_MAX 1024u /* each such rank holds a cluster session */
-
 struct gang {
     uint32_t attempt, failures; /* the highest of any rank */
     uint32_t waiting_attempt;   /* the highest of a waiting rank */
@@ -33,17 +31,12 @@ static struct gang survey(const struct sched_job *job)
     return g;
 }
 
-/* All ranks of a job must meet in the same way, so this is decided before any starts. Rank 0 starts the agents on the
- * other nodes. */
-static bool gets_agents(const struct sched *s, const struct sched_spec *spec)
-{
-    return spec->mpi && !spec->allocation && spec->classes & CLUSTER_MAY_NODES;
-}
-
-/* The submitter has chosen it at random. */
+/* The submitter has chosen it at random. A node of release 0.8 gives agents to a job with a secret, and they need the
+ * permission `nodes` there. */
 uint32_t gang_secret(const struct sched *s, const struct sched_spec *spec)
 {
-    return gets_agents(s, spec) ? spec->agents_secret | 1 : 0;
+    const bool suits_all_nodes = spec->classes & CLUSTER_MAY_NODES || s->level > LEVEL_PREVIOUS_RELEASE;
+    return spec->mpi && !spec->allocation && suits_all_nodes ? spec->agents_secret | 1 : 0;
 }
 
 bool gang_admits(const struct sched *s, const struct node_set *among, const struct sched_spec *spec,
@@ -51,11 +44,6 @@ bool gang_admits(const struct sched *s, const struct node_set *among, const stru
 {
     struct sched_demand demand;
     uint32_t fit = 0;
-    if (spec->count > GANG_WITHOUT_AGENTS_MAX && !spec->allocation && !gets_agents(s, spec)) {
-        REFUSE(refusal, "an MPI job of over %u ranks needs a finalized upgrade and the permission `nodes`",
-               GANG_WITHOUT_AGENTS_MAX);
-        return false;
-    }
     if (sched_has_members(spec) && (spec->restart == JOB_RESTART_ALWAYS || spec->max_nodes || spec->per_node != 1)) {
         REFUSE(refusal, "a movable job with nodes must be a batch job on a fixed number of them");
         return false;

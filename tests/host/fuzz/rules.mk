@@ -71,13 +71,13 @@ $(FUZZ_UNPACK_OBJECTS): private COMPILE += $(DEFLATE_FLAGS)
 $(FUZZ_UNPACK_OBJECTS): $(DEFLATE).stamp user/lib/images/include/images/file.h
 $(FUZZ)/fuzz_image: $(FUZZ_UNPACK_OBJECTS)
 # These link or include single files of programs, and supply what those call.
-FUZZ_PARTS := $(addprefix $(FUZZ)/fuzz_,history job_log merge netlink passwd pmi scsi strptime submit zone)
+FUZZ_PARTS := $(addprefix $(FUZZ)/fuzz_,history job_log merge netlink passwd scsi strptime submit zone)
 FUZZ_LOG_OBJECTS := $(patsubst %,$(FUZZ)/obj/%.o,tests/host/fuzz/file $(addprefix user/lib/control/logs/,logs log_attempts log_index log_print))
 FUZZ_MERGE_OBJECTS := $(patsubst %,$(FUZZ)/obj/%.o,tests/host/offloads/oracle $(addprefix drivers/lib/net/,receiver tcp_frame))
 FUZZ_PART_OBJECTS := $(FUZZ_LOG_OBJECTS) $(FUZZ_MERGE_OBJECTS) $(FUZZ)/obj/drivers/lib/block_identity.o \
   $(FUZZ_PARTS:$(FUZZ)/%=$(FUZZ)/obj/tests/host/fuzz/%.o)
 $(FUZZ_PART_OBJECTS): FUZZ_CFLAGS += -D_GNU_SOURCE= -include tests/host/fuzz/bsd_strings.h -I$(ACCESS) $(ACCESS_INCLUDE) \
-  $(CONTROL_INCLUDE) -Iuser/libos/include $(addprefix -iquote user/,lib/jobs lib/control bin bin/mpi-rank libc linux) \
+  $(CONTROL_INCLUDE) -Iuser/libos/include $(addprefix -iquote user/,lib/jobs lib/control bin libc linux) \
   -iquote drivers/lib -Idrivers/lib/include -idirafter user/libc/include
 $(FUZZ_PART_OBJECTS): | $(ACCESS_NEEDS)
 $(FUZZ)/fuzz_history $(FUZZ)/fuzz_passwd: $(FUZZ)/obj/tests/host/fuzz/file.o

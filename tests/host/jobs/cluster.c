@@ -23,7 +23,7 @@ static struct tables {
     struct key keys[KEYS_MAX]; /* sorted */
     size_t used;
     uint8_t values[64u << 20]; /* only grows */
-} * tables;
+} *tables;
 
 struct cluster *cluster;
 static uint64_t revisions[CLUSTER_WATCH_ELECTIONS + 1]; /* only changes of watched names count */

@@ -240,6 +240,8 @@ err_t os_spawn(const struct spawn *s, struct spawned *spawned_out)
     CHECK(process_count < sizeof table / sizeof table[0]);
     struct process *p = &table[process_count++];
     char *const *words = s->arguments;
+    if (strcmp(s->path, RANK_PROGRAM) == 0)
+        words++;
     while (strcmp(s->path, TASK_START_PROGRAM) == 0 && strcmp(*words++, "--") != 0)
         continue;
     for (uint32_t i = 0; i < WORDS_MAX && words[i]; i++)

@@ -236,6 +236,18 @@ static void test_output_before_it_is_stored(void)
     CHECK_EQUAL(jobs_output(server, DEADLINE_NEVER, job, 1, 0, other, NULL, text, sizeof text, NULL), E_NO_RIGHT);
 }
 
+static void test_only_the_owner_of_an_mpi_job_gets_the_process_service(void)
+{
+    const uint64_t plain = submit_as(ACCOUNT(1), "command = task 0 0 never\ncpu = 0.1", NULL);
+    const uint64_t job = submit_as(ACCOUNT(1), "command = task 0 0 never\ncpu = 0.1\nmpi = yes", NULL);
+    AWAIT(first_task(job).state == TASK_RUNNING && first_task(plain).state == TASK_RUNNING);
+    const handle_t server = jobs_endpoint(), owner = authority_of(ACCOUNT(1)), other = authority_of(ACCOUNT(2));
+    handle_t service;
+    CHECK_EQUAL(jobs_processes(server, DEADLINE_NEVER, job, other, &service), E_NO_RIGHT);
+    CHECK_EQUAL(jobs_processes(server, DEADLINE_NEVER, plain, owner, &service), E_NOT_FOUND);
+    CHECK_EQUAL(jobs_processes(server, DEADLINE_NEVER, job, owner, &service), E_OK);
+}
+
 /* The node holds 8 MiB for all tasks, and a few KiB more for each. */
 static void test_full_disk_makes_tasks_wait(void)
 {
@@ -344,6 +356,7 @@ int main(void)
     TEST(test_a_start_after_a_short_task_waits_for_twice_its_time);
     TEST(test_a_task_that_has_lost_files_does_not_succeed);
     TEST(test_health);
+    TEST(test_only_the_owner_of_an_mpi_job_gets_the_process_service);
     TEST(test_most_variables);
     TEST(test_a_file_that_cannot_be_kept_fails_its_task);
     TEST(test_shut_down);

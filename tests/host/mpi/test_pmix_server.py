@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 USER = Path(__file__).parents[3] / "user"
-SOURCES = [USER / "bin/mpi-rank/server/main.c", USER / "lib/mpi/channel.c", Path(__file__).with_name("peer_is_own.c")]
+SOURCES = [USER / "bin/mpi/server/main.c", USER / "lib/mpi/channel.c", Path(__file__).with_name("peer_is_own.c")]
 HEADER = struct.Struct("II")
 LISTENING, HANG_S = 1, 60
 RANK = "import ctypes, os; os._exit(ctypes.CDLL('libpmix.so.2').PMIx_Init(None, None, 0) != 0)"

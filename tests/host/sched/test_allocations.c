@@ -54,6 +54,14 @@ static void test_rerun_lost_repeats_only_a_loss(void)
     CHECK_EQUAL(job(id).state, JOB_FAILED);
 }
 
+static void test_a_node_of_release_0_8_gets_no_secret_that_it_cannot_use(void)
+{
+    begin();
+    CHECK(!sched_find(s, submit("mpi=yes"))->spec.agents_secret);
+    world.classes = CLUSTER_MAY_NODES;
+    CHECK(sched_find(s, submit("mpi=yes"))->spec.agents_secret);
+}
+
 static void test_an_mpi_job_with_agents_can_fill_the_cluster(void)
 {
     struct node_set nodes = {0};
@@ -62,9 +70,7 @@ static void test_an_mpi_job_with_agents_can_fill_the_cluster(void)
     begin();
     world.cpus = 128;
     world_use_nodes(&nodes);
-    world.classes = 0;
-    CHECK(!submit("mpi=yes;count=1025;cpu=1") && strstr(world.refusal, "the permission `nodes`"));
-    world.classes = CLUSTER_MAY_NODES;
+    s->level = TABLES_LEVEL_NOW;
     const uint64_t full = submit("mpi=yes;count=12798;cpu=1;restart=on-failure");
     failover();
     CHECK(sched_find(s, full)->spec.agents_secret);
@@ -101,6 +107,7 @@ static void test_a_movable_allocation_has_members(void)
 int main(void)
 {
     test_a_movable_allocation_has_members();
+    test_a_node_of_release_0_8_gets_no_secret_that_it_cannot_use();
     test_an_mpi_job_with_agents_can_fill_the_cluster();
     test_an_exclusive_task_has_its_node_to_itself();
     test_an_allocation_gets_all_its_nodes_at_once();

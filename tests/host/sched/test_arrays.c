@@ -68,10 +68,6 @@ static void test_retry_runs_each_failed_rank_once(void)
         runs += ended;
     }
     CHECK(runs == 5000 && job(id).state == JOB_SUCCEEDED && world.stored_jobs == 2 && world.keys == 4 + 2);
-    world_reset();
-    id = submit("");
-    exit_all(id, 1);
-    CHECK(retry_all(id) == 0 && strstr(world.refusal, "upgrade finalize"));
 }
 
 static void test_a_job_returns_from_the_history_for_a_retry(void)

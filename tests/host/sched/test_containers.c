@@ -105,8 +105,6 @@ static void test_syntax(void)
     }
     CHECK(!sched_volume_read("/data//my files/./:/srv/.../:ro", &v) && v.is_read_only);
     CHECK(strcmp(v.source, "/data/my files") == 0 && strcmp(v.target, "/srv/...") == 0);
-    world_with_history();
-    CHECK(!submit("port=80") && strstr(world.refusal, "upgrade"));
 }
 
 int main(void)

@@ -234,6 +234,7 @@ static double sched_use(void)
 {
     s->host = (struct sched_host){.allocate = malloc, .release = free, .commit = discard};
     sched_clear(s);
+    s->level = TABLES_LEVEL_NOW;
     for (uint32_t n = 1; n <= NODES_MAX; n++) {
         sched_add_node(s, n)->node = n;
         s->nodes[n - 1].up = true;

@@ -105,14 +105,14 @@ static void test_a_preempted_task_that_is_not_saved_is_lost(void)
     begin(LEVEL_PREVIOUS_RELEASE, "movable=true;cpu=1");
     preempt();
     step(MOVE_REFUSED, 0, "it holds a lock");
-    end(EXIT_EXITED, 0);
+    end(TASK_NOT_SAVED, 0);
     CHECK(job(id).state == JOB_FAILED);
     CHECK_STRING(job(id).reason, "rank 0 was preempted and not saved: it holds a lock");
 
     begin(LEVEL_PREVIOUS_RELEASE, CHECKPOINTED);
     preempt();
     step(MOVE_REFUSED, 0, "it holds a lock");
-    end(EXIT_KILLED, 15);
+    end(TASK_NOT_SAVED, 0);
     exit_all(id + 1, 0);
     CHECK(goes_back(1) && task()->row.cause == TASK_NOT_SAVED);
     preempt();

@@ -261,7 +261,7 @@ static void run(uint32_t node, struct held *h)
             save(h, FROZEN);
         } else if (report(node, h, MOVE_REFUSED, &row) == E_OK && h->row.stop) {
             lose(h);
-            end(h, EXIT_EXITED, 143);
+            end(h, TASK_NOT_SAVED, 0);
         }
     } else if (may_work(node, h)) {
         model.ranks[h->row.job][h->row.rank].work = ++h->work;
@@ -365,7 +365,7 @@ static void cut_power(uint32_t n)
 {
     for (const struct held *h = model.nodes[n].tasks; h < model.nodes[n].tasks + model.nodes[n].count; h++)
         if (h->row.job <= JOBS && h->phase != RESTORING && !is_only_a_copy(h) &&
-            (h->phase != ENDED || h->row.cause == EXIT_EXITED))
+            (h->phase != ENDED || h->row.cause == EXIT_EXITED || h->row.cause == TASK_NOT_SAVED))
             lose(h);
     model.nodes[n].count = 0;
     world.fences[n] = draw(2) ? ++model.last_fence : 0;

@@ -265,8 +265,6 @@ static void test_groups_of_a_partition(void)
     groups.ids[JOB_PARTITION_GROUPS - 1] = anns_group = 2010000007;
     begin();
     s->host.has_member = has_member;
-    CHECK(!allow(&groups) && is_refused("upgrade finalize") && allow(&(struct job_partition_groups){0}));
-    s->level = TABLES_LEVEL_NOW;
     CHECK(!allow(&(struct job_partition_groups){.count = JOB_PARTITION_GROUPS + 1}) && is_refused("at most 64 groups"));
     CHECK(allow(&groups));
     failover();

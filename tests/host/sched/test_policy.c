@@ -165,13 +165,13 @@ static void test_a_full_queue_and_collection(void)
         continue;
     plan();
     failover();
-    CHECK(s->queue_count == 10000 && strstr(world.refusal, "full"));
+    CHECK(s->queue_count == SCHED_QUEUE_MAX && strstr(world.refusal, "full"));
     while (s->queue_count > 48)
         sched_stop(s, s->queue[48]);
     plan();
     CHECK(s->job_count == 48 + SCHED_HISTORY_MAX && world.keys == 4 + 48 + 2 * s->job_count);
     failover();
-    CHECK_EQUAL(submit(""), 10001);
+    CHECK_EQUAL(submit(""), SCHED_QUEUE_MAX + 1);
 }
 
 int main(void)

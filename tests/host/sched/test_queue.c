@@ -156,7 +156,8 @@ static void test_a_queued_job_changes(void)
     begin();
     const uint64_t running = submit("count=3;cpu=1;timeout=1h"), early = submit("cpu=1"), late = submit("cpu=1");
     CHECK(!amend(running, "count=3;cpu=0.5;timeout=1h", true) && !amend(running, "count=3;cpu=1;timeout=2h", false));
-    CHECK(amend(running, "count=3;cpu=1;timeout=2h", true) && sched_find(s, running)->tasks->row.version == 1);
+    CHECK(amend(running, "count=3;cpu=1;timeout=2h", true) &&
+          sched_find(s, running)->kept->planned.timeout_ms == 7200000);
     CHECK(!amend(early, "cpu=1;after=3", true) && !amend(early, "cpu=2", true) && !amend(early, "mpi=yes", true));
     CHECK(amend(early, "cpu=1;priority=-1", false) && amend(late, "cpu=0.5;count=2", false));
     failover();

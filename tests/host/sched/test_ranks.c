@@ -124,16 +124,21 @@ static void test_a_rank_gets_no_more_than_its_job_could(void)
 
 static void test_too_many_separate_settings_change_nothing(void)
 {
-    char rank[16];
-    uint32_t n = 0;
+    char ranks[3000];
+    uint32_t first, next = 100000, lists = 0;
     reset();
-    const uint64_t id = submit("count=1000;hold=yes");
-    do
-        snprintf(rank, sizeof rank, "%u", ++n);
-    while (!*set(id, rank, JOB_RANK_TIMEOUT, n * 60000ull));
+    const uint64_t id = submit("count=200000;hold=yes");
+    do {
+        first = next;
+        int used = sprintf(ranks, "%u", first);
+        for (uint32_t i = 0; i < 400; i++)
+            used += sprintf(ranks + used, ",%u", next += 2 + i % 3); /* no range can stand for these */
+        next += 10;
+        lists++;
+    } while (!*set(id, ranks, JOB_RANK_TIMEOUT, 60000));
     const struct sched_spec *spec = &sched_find(s, id)->spec;
-    CHECK(n > 200 && strstr(world.refusal, "too many"));
-    CHECK(sched_rank_spec(spec, n - 1).timeout_ms == (n - 1) * 60000ull && !sched_rank_spec(spec, n).timeout_ms);
+    CHECK(lists > 20 && strstr(world.refusal, "too many"));
+    CHECK(sched_rank_spec(spec, first - 10).timeout_ms == 60000 && !sched_rank_spec(spec, first).timeout_ms);
 }
 
 static void test_a_suspended_job_lends_its_cpus_and_gets_them_back_first(void)

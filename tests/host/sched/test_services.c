@@ -115,6 +115,7 @@ static void check_update(uint32_t count, enum behaviour behaviour, uint32_t fail
     }
     world.fail_at = 0;
     failover();
+    archive();
     CHECK(all_run(id, behaviour == WORKS) && world.keys == 4 + 2 + count);
     CHECK_EQUAL(sched_find(s, id)->update, behaviour == WORKS ? JOB_UPDATE_DONE : JOB_UPDATE_REVERTED);
     CHECK_EQUAL(s->nodes[0].memory_reserved + s->nodes[1].memory_reserved + s->nodes[2].memory_reserved,

@@ -82,22 +82,19 @@ def test_the_ranks_of_a_job_hold_no_keys_and_fail_without_their_agent(cluster):
     assert_all_ended(cluster)
 
 
-def test_the_keys_of_a_job_without_agents_are_private_to_its_account(cluster, tmp_path_factory):
-    alice, bob = (Visitor(cluster, tmp_path_factory.mktemp("visitor")) for _ in range(2))
-    for name, visitor in (("alice", alice), ("bob", bob)):
-        ok(cluster.ssh(1, f"access add-key {name} --role account", visitor.public))
-    script = f"{LIBRARY}begin; ring; put ready 1; until get finish; do sleep 0.1; done >/dev/null 2>&1; ask finalize"
-    ok(alice(f"cat >rank.sh <<'END'\n{script}\nEND\n"
-             "allow status read write locks sessions jobs -- run --job --name hers --mpi -n 2 sh rank.sh"))
-    cluster.wait_until(lambda: cluster.exec(1, "get ready", HANG_S).status == 0, "the ranks to meet", HANG_S)
-    try:
-        [key] = [word for word in ok(alice("keys")).split() if word.endswith("/rank-1")]
-        assert "mpi" not in ok(bob("keys; lock --list")) + cluster.exec(1, "allow read -- keys", HANG_S).text
-        for command in (f"get {key}", f"put {key} 5", f"del {key}", f"lock {key.removesuffix('key/rank-1')}barrier -- true"):
-            assert bob(command).returncode != 0, command
-        assert ok(alice(f"get {key}")) == "1\n"
-    finally:
-        ok(alice("put finish 1; job wait hers"))
+@pytest.mark.parametrize(("role", "permissions"), [
+    ("account", "status read write locks sessions jobs"), ("user", "jobs"), ("admin", "status read jobs admin")])
+def test_a_job_without_the_permission_nodes_has_agents(cluster, tmp_path, role, permissions):
+    visitor = Visitor(cluster, tmp_path)
+    ok(cluster.ssh(1, f"access add-key narrow-{role} --role {role}", visitor.public))
+    script = f"{LIBRARY}begin; ring; echo rank $PMI_RANK $value $SHOAL_NODE $(id -u) $(allow | grep ^nodes); ask finalize"
+    ok(visitor(f"cat >/tmp/{role}.sh <<'END'\n{script}\nEND\nallow {permissions} -- "
+               f"run --job --name {role} --mpi -n 3 --per-node 1 --env SHOAL_STEP_BRANCHES=1 sh /tmp/{role}.sh"))
+    text = visitor(f"job wait {role}; echo status $?; job logs {role}").stdout.decode()
+    rows = sorted(re.findall(r"rank \d (\d) (\d) (\d+) nodes no", text))
+    assert "status 0" in text and [row[0] for row in rows] == ["0", "1", "4"], text
+    assert {row[1] for row in rows} == {"1", "2", "3"} and {row[2] for row in rows} == {ok(visitor("id -u")).strip()}, text
+    assert_all_ended(cluster)
 
 
 def test_no_rank_starts_unless_all_fit(cluster):

@@ -34,9 +34,9 @@ uint32_t rank_of(struct variables all, uint32_t task, char scope_out[STACK_SCOPE
 /* Debian adds a suffix, as in mpirun.openmpi. */
 bool is_launcher(const char *program)
 {
-    static const char *const names[] = {"task-start", "step-agent", "step-rank",      "mpi-rank", "pmix-server",
-                                        "srun",       "mpiexec",    "mpirun",         "orterun",  "orted",
-                                        "prterun",    "prted",      "hydra_pmi_proxy"};
+    static const char *const names[] = {"task-start", "step-agent", "step-rank", "pmix-server",
+                                        "srun",       "mpiexec",    "mpirun",    "orterun",
+                                        "orted",      "prterun",    "prted",     "hydra_pmi_proxy"};
     const size_t length = strcspn(program, ".");
     for (size_t i = 0; i < sizeof names / sizeof *names; i++)
         if (strncmp(program, names[i], length) == 0 && !names[i][length])

@@ -37,7 +37,7 @@ bool exec_set_mpi_defaults(void)
     for (size_t i = 0; i < sizeof defaults / sizeof *defaults; i++)
         if (setenv(defaults[i][0], defaults[i][1], 0) != 0)
             return false;
-    /* On one node, MPICH's mpirun starts its ranks without mpi-rank. Only an image can have it. */
+    /* On one node, MPICH's mpirun starts its ranks without an agent. Only an image can have it. */
     return !shoal_root() || access("/usr/bin/mpiexec.hydra", F_OK) != 0 || exec_preload(EXEC_MPICH_LIBRARY);
 }
 

@@ -108,7 +108,7 @@ struct control_submission {
         char hash[SCHED_HASH_CHARS + 1]; /* empty: it is read in place */
         bool is_temporary;               /* the submission has written the file, and removes it */
         bool keeps_path;                 /* the command names it by its own path, which then must show the copy */
-    } * inputs;
+    } *inputs;
 };
 
 /* Adds the command and the inputs of `source` to s->draft, which gets the text of any error. */

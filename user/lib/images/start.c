@@ -25,6 +25,7 @@ static const char *next_item(const struct sched_spec *spec, char tag, const char
 struct run_options {
     const char *directory, *job, *check;
     bool joins;
+    bool is_rank; /* of an MPI job; it is no option */
 };
 
 static const char **add_option(const char **at, const char *name, const char *value)
@@ -48,8 +49,8 @@ static char **make_command(const char *hash, enum image_start start, const struc
     const char **command = calloc(capacity, sizeof *command), **at = command;
     if (!command)
         return NULL;
-    if (spec && spec->mpi && !spec->allocation)
-        *at++ = spec->agents_secret ? RANK_PROGRAM : MPI_PROGRAM;
+    if (options.is_rank)
+        *at++ = RANK_PROGRAM;
     if (!hash) {
         memcpy(at, words, count * sizeof *at);
         return (char **)command;
@@ -95,12 +96,11 @@ char **image_task_command(const struct sched_spec *spec, bool is_check, const ch
     const bool has_words = sched_item_next(spec, SCHED_ARG, NULL) || sched_item_next(spec, SCHED_FILE_ARG, NULL);
     struct run_options options = {.directory = sched_item_next(spec, SCHED_GIVEN_DIRECTORY, NULL) ? directory : NULL,
                                   .job = spec->named ? sched_item_next(spec, SCHED_NAME, NULL) : NULL,
-                                  .joins = is_check};
-    struct sched_spec own = *spec;
-    own.mpi = spec->mpi && !is_check;
+                                  .joins = is_check,
+                                  .is_rank = spec->mpi && !spec->allocation && !is_check};
     if (is_check && is_named)
         options.check = has_words ? IMAGE_OF_WORDS : IMAGE_OF_DEFAULT;
-    return make_command(item, is_named && !is_check ? IMAGE_FRESH : IMAGE_NO_ENTRY_POINT, &own, options, words);
+    return make_command(item, is_named && !is_check ? IMAGE_FRESH : IMAGE_NO_ENTRY_POINT, spec, options, words);
 }
 
 char **image_holder_command(const struct sched_spec *spec, const char *directory, char *const *words)

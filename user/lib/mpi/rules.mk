@@ -1,3 +1,3 @@
-# What the agent of a step shares with mpi-rank and with the PMIx server. Its users compile it in.
+# What the agent of a step shares with step-rank and with the PMIx server. Its users compile it in.
 MPI_SOURCES := $(wildcard user/lib/mpi/*.c)
 MPI_INCLUDE := -Iuser/lib/mpi/include

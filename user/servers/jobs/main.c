@@ -139,6 +139,15 @@ static err_t handle_exec(struct request *r, const struct jobs_exec_in *in, struc
     return runner_exec(classes_of(in->authority), in, out);
 }
 
+static err_t handle_processes(struct request *r, const struct jobs_processes_in *in, struct jobs_processes_out *out)
+{
+    if (!reply_may_reach(r->reply, REACH_WORK, 0))
+        return E_INTERRUPTED;
+    TRY(runner_processes(classes_of(in->authority), in, &out->endpoint));
+    out->endpoint_give = true;
+    return E_OK;
+}
+
 static err_t handle_stacks(struct request *r, const struct jobs_stacks_in *in, struct jobs_stacks_out *out)
 {
     const struct jobs_profile_in once = {
@@ -197,6 +206,7 @@ int main(void)
                                                 .signal = handle_signal,
                                                 .layer = handle_layer,
                                                 .exec = handle_exec,
+                                                .processes = handle_processes,
                                                 .stacks = handle_stacks,
                                                 .profile = handle_profile,
                                                 .receive = handle_receive};

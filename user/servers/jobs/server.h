@@ -105,6 +105,7 @@ err_t output_write(uint64_t badge, const char *bytes, uint32_t count);
 err_t runner_signal(uint32_t classes, const struct jobs_signal_in *in, uint32_t *tasks_out);
 err_t runner_layer(uint32_t classes, struct request *r, const struct jobs_layer_in *in, handle_t *root_out);
 err_t runner_exec(uint32_t classes, const struct jobs_exec_in *in, struct jobs_exec_out *out);
+err_t runner_processes(uint32_t classes, const struct jobs_processes_in *in, handle_t *service_out);
 /* With an `ms` of 0, it is jobs.stacks. */
 err_t runner_stacks(uint32_t classes, const struct jobs_profile_in *in, struct jobs_profile_out *out);
 err_t runner_ending(uint32_t classes, struct request *r, const struct jobs_ending_in *in, struct jobs_ending_out *out);

@@ -211,7 +211,7 @@ struct sched_experience {
     struct sched_node_experience {
         uint8_t failures; /* since the last success */
         bool has_succeeded;
-    } * nodes;
+    } *nodes;
 };
 
 /* See owners.c. */

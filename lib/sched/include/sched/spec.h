@@ -166,7 +166,7 @@ struct sched_spec {
     uint32_t overlap;                  /* enum sched_overlap */
     uint32_t version;                  /* set by the scheduler at an update */
     uint32_t mpi;                      /* 1: the ranks start, fail and restart together */
-    uint32_t agents_secret;            /* not 0: its MPI ranks meet through agents, which they find by this */
+    uint32_t agents_secret;            /* by which its MPI ranks find their agents; old jobs may have 0 */
     uint32_t movable;                  /* 1: its tasks can be saved, and continue elsewhere */
     uint32_t checkpoint_ms;            /* 0: they are saved only to move */
     uint32_t undo;                     /* enum sched_undo */

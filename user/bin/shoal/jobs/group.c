@@ -297,14 +297,6 @@ void *group_next_closed(void)
     }
 }
 
-bool group_has_closed(void)
-{
-    os_mutex_lock(&group.lock);
-    const bool has_closed = group.closed;
-    os_mutex_unlock(&group.lock);
-    return has_closed;
-}
-
 /* One round trip, unless the process server was lost or has restarted. */
 void group_measure(struct spawned *process, struct group_end *out)
 {

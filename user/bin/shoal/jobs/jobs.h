@@ -175,8 +175,6 @@ void group_divert(group_taker *taker);
 /* Before the first program: the streams are pipes, which a checkpoint can hold. */
 void group_use_pipes(void);
 uint32_t group_running(void);
-/* Whether one has closed its streams and is still to be awaited. */
-bool group_has_closed(void);
 struct group_end {
     uint32_t position; /* group_start() counts from 0 */
     uint32_t node;

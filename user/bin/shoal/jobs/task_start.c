@@ -272,15 +272,6 @@ static int empty_shared_file(const struct start *s, const struct pattern_values 
     return 0;
 }
 
-/* Once a task has closed its streams, srun waits only for that task, and would miss the failure of another. */
-static void keep_stream_of_srun(void)
-{
-    const int above_those_of_scripts = 100;
-    const char *tasks = getenv("SLURM_STEP_NUM_TASKS");
-    if (tasks && strcmp(tasks, "1") != 0 && !getenv("PMI_FD")) /* otherwise mpi-rank has them */
-        (void)fcntl(STDERR_FILENO, F_DUPFD, above_those_of_scripts);
-}
-
 /* `end` has a cause, a code and a peak. */
 static void print_end(int fd, const struct pattern_values *values, const char *what, char *end)
 {
@@ -413,8 +404,6 @@ int task_start_run(int argc, char **argv)
         return write_notice(&s, &values, getenv("SHOAL_NOTICE"));
     if (s.is_step)
         set_variable("SLURM_TASK_PID", "%d", (int)getpid());
-    if (s.is_step)
-        keep_stream_of_srun();
     if (s.is_not_emptied || !open_streams(&s, &values)) {
         if (s.is_slurm)
             raise(SIGNAL_NO_STREAM);

@@ -10,10 +10,15 @@
  *     rank stays until its agent has ended, since the agent may run within its task.
  *  5. Only the root decides what the loss of an agent means. A rank without an agent waits to be stopped, because its
  *     program's failure would be a mere consequence.
+ *  6. A job without the permission `nodes` gets the process service of each of its nodes from that node's job server.
+ *  7. A job has no secret if it was submitted below format level 9, or at that level without that permission. Its ranks
+ *     cannot meet those on a node of release 0.8. So the root checks every rank's node, and the others that of rank 0.
  *
  * Both ends are the same program on one node, so these messages are no released format. */
 #pragma once
 
+#include <abi/job.h>
+#include <abi/types.h>
 #include <stdbool.h>
 #include <stdint.h>
 
@@ -41,6 +46,13 @@ int job_link_accept(int listener);
 void job_link_send(int link, const struct job_link_message *message, int descriptor);
 /* Blocks. False: the other end has gone. `descriptor_out` may be NULL. */
 bool job_link_receive(int link, struct job_link_message *message_out, int *descriptor_out);
+
+/* job_nodes.c */
+uint64_t job_number_in(const char *variable); /* 0: it is not set */
+/* As node_processes(), for a node of this job. */
+err_t job_node_processes(uint32_t node, handle_t *service_out);
+/* Exits with a message if rule 7 keeps this rank from meeting that task. */
+void job_require_agent_on(const struct task_row *task);
 
 /* job_root.c. Runs the root for the task of rank 0, and returns an exit status. */
 int job_root_run(const char *world, char **words);

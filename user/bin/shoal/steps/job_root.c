@@ -18,11 +18,6 @@ static struct {
     uint32_t attempt;
 } job;
 
-static uint64_t number_in(const char *name)
-{
-    return getenv(name) ? strtoull(getenv(name), NULL, 10) : 0;
-}
-
 /* The layout grows only by the next rank, once that runs. */
 static void add_rank(const struct task_row *task, void *unused)
 {
@@ -31,6 +26,7 @@ static void add_rank(const struct task_row *task, void *unused)
         return;
     uint16_t *position = &job.positions[task->node];
     if (!*position) {
+        job_require_agent_on(task);
         job.sites[job.layout.positions] = (struct agent_site){task->node, task->allocation, task->process_id};
         *position = (uint16_t)(job.layout.positions + 1);
     }
@@ -40,11 +36,11 @@ static void add_rank(const struct task_row *task, void *unused)
 /* If a rank cannot start, the scheduler stops this one. */
 static err_t await_ranks(void)
 {
-    const uint64_t count = number_in("SHOAL_COUNT");
-    job.attempt = (uint32_t)number_in("SHOAL_ATTEMPT");
+    const uint64_t count = job_number_in("SHOAL_COUNT");
+    job.attempt = (uint32_t)job_number_in("SHOAL_ATTEMPT");
     for (uint32_t pause_us = POLL_FIRST_US;; pause_us += pause_us < POLL_MAX_US ? pause_us / 2 : 0) {
         const uint32_t before = job.layout.ranks;
-        const err_t err = control_tasks_from(control(), number_in("SHOAL_JOB"), before, add_rank, NULL);
+        const err_t err = control_tasks_from(control(), job_number_in("SHOAL_JOB"), before, add_rank, NULL);
         if (err == E_NO_RIGHT)
             return err;
         if (job.layout.ranks == count)
@@ -61,7 +57,7 @@ static bool still_runs(uint32_t node)
 {
     handle_t service, task;
     uint64_t memory_bytes = 0;
-    if (!node_number_is_valid(node) || !job.positions[node] || node_processes(node, &service))
+    if (!node_number_is_valid(node) || !job.positions[node] || job_node_processes(node, &service))
         return false;
     if (!process_find(service, soon(), job.sites[job.positions[node] - 1].task, &task)) {
         (void)control_usage(task, soon(), &memory_bytes, NULL, NULL);

@@ -4,11 +4,9 @@
 #include "member.h"
 
 #include <abi/signal.h>
-#include <base/levels.h>
 #include <cli/lines.h>
 #include <errno.h>
 #include <idl/process.h>
-#include <shoal/format_level.h>
 #include <signal.h>
 #include <unistd.h>
 
@@ -23,11 +21,6 @@ static struct {
     size_t unflushed_bytes;
     int stop_signal; /* that this process takes once the children have it; for the thread of the hooks */
 } root;
-
-bool steps_have_agents(void)
-{
-    return !shoal_level_is_below(LEVEL_STEP_AGENTS);
-}
 
 struct agent_site steps_site(uint32_t node, bool is_saved)
 {

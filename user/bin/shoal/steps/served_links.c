@@ -3,6 +3,7 @@
  *
  * A child's write returns only when its bytes are in the protocol's hands. So when a child has ended, all that it has
  * sent is known, and an end without AGENT_DONE is a loss. */
+#include "job_link.h"
 #include "links.h"
 
 #include <jobs/sink.h>
@@ -154,7 +155,11 @@ static void *run_child(void *argument)
     struct child *c = argument;
     struct spawned process;
     struct group_end ended = {0};
-    err_t err = node_processes(c->node, &c->launch.spawn.service);
+    err_t err;
+    if (member.details.is_of_job)
+        err = job_node_processes(c->node, &c->launch.spawn.service);
+    else
+        err = node_processes(c->node, &c->launch.spawn.service);
     if (!err) {
         err = launch_run(&c->launch, &process);
         os_handle_close(c->launch.spawn.service);

@@ -11,7 +11,7 @@ static bool controls_jobs(int number)
            number == SIGWINCH;
 }
 
-/* A task that stops in another way than by control.signal stops its caller too. SIGURG is meant for mpi-rank. */
+/* A task that stops in another way than by control.signal stops its caller too. */
 err_t task_signal(handle_t task, int number)
 {
     struct handle_info info = {0};
@@ -19,7 +19,7 @@ err_t task_signal(handle_t task, int number)
     const uint64_t deadline = info.remote ? os_deadline_ms(SIGNAL_MS) : DEADLINE_NEVER;
     if (number == SIGKILL)
         return control_kill(task, deadline, SIGKILL);
-    if (controls_jobs(number) || number == SIGURG)
+    if (controls_jobs(number))
         return control_signal(task, deadline, (uint32_t)number);
     return control_signal_tree(task, deadline, (uint32_t)number, true, true);
 }

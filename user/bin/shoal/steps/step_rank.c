@@ -89,6 +89,12 @@ static pid_t reap(int options, int *status_out)
 
 /* ---- starting ---- */
 
+static void check_first_rank(const struct task_row *task, void *unused)
+{
+    if (task->rank == 0 && (task->state == TASK_PLACED || task->state == TASK_RUNNING))
+        job_require_agent_on(task);
+}
+
 /* Returns the PMI socket, or -1 if the agent has gone. */
 static int join(struct mpi_world *world)
 {
@@ -193,6 +199,9 @@ int step_rank_run(int argc, char **argv)
         rank.root = fork_or_exit("step-agent");
         if (rank.root == 0)
             _exit(job_root_run(world.name, argv + 1));
+    } else if (!getenv("SHOAL_MPI_SECRET")) {
+        (void)control_tasks_from(control(), job_number_in("SHOAL_JOB"), 0, check_first_rank, NULL);
+        control_close(control());
     }
     const int socket = join(&world);
     if (socket >= 0) {

@@ -54,8 +54,6 @@ bool details_decode(const struct agent_plan *plan, struct step_details *details_
 
 /* ---- root.c ---- */
 
-/* False: some nodes may lack the agent, since an upgrade is not finalized. */
-bool steps_have_agents(void);
 /* A node as a part of the current allocation, if there is one. */
 struct agent_site steps_site(uint32_t node, bool is_saved);
 /* A name for `details.world` that no other step has. */

@@ -16,7 +16,7 @@ extern struct sweep_snapshot {
     struct movable {
         uint64_t task; /* a job has one with the rank JOB_TASKS_MAX, before which are those of its tasks that go on */
         uint32_t unused_up_to;
-    } * movables; /* sorted */
+    } *movables; /* sorted */
     size_t movable_count;
 } snapshot;
 

@@ -156,7 +156,7 @@ static void notice_movable_job(void)
         return;
     if (members_own())
         srun_refuse("in a job with checkpoints, only the first node can start steps");
-    step.details.is_saved = steps_have_agents();
+    step.details.is_saved = true;
     members_replace_nodes();
 }
 

@@ -114,19 +114,6 @@ bool tasks_leave_member(void);
 /* False: some task could not be reached. */
 bool tasks_signal(int number, enum step_signal_scope scope);
 
-/* The rest is for released.c too. */
-typedef bool tasks_signaller(int number, uint32_t position); /* which may be AGENT_ALL */
-/* The tasks have started. From now on they get srun's signals, and those of the step. */
-void tasks_watch(tasks_signaller *signaller);
-/* Sets start_options.command for a task that srun starts itself. */
-void tasks_choose_root(uint32_t node, char **words);
-/* Prints why a task has failed, and returns its status. */
-int tasks_tell_end(const struct group_end *task);
-
-/* ---- released.c ---- */
-
-int released_run(char **program);
-
 /* ---- srun_causes.c ---- */
 
 /* For an agent: whether the job has met a limit on its node that the status 0 would hide. */

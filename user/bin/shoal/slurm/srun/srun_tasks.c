@@ -23,7 +23,7 @@
 
 #include "slurm/submit/submit.h"
 
-static tasks_signaller *signal_started;
+static bool (*signal_started)(int number, uint32_t position); /* which may be AGENT_ALL */
 static handle_t single_task;
 static pid_t child_target;  /* for kill() */
 static uint32_t first_node; /* of the job */
@@ -71,7 +71,7 @@ static char **prepare_single(char **program)
 
 /* Tasks on this node share the caller's writable layer, unless the job has another. The others find their node's with
  * `image run`. */
-void tasks_choose_root(uint32_t node, char **words)
+static void choose_root(uint32_t node, char **words)
 {
     static image_hash hash;
     free(start_options.command);
@@ -154,16 +154,10 @@ static void forward_all_to_child(void)
                       &(struct sigaction){.sa_sigaction = forward_to_child, .sa_flags = SA_SIGINFO | SA_RESTART}, NULL);
 }
 
-void tasks_watch(tasks_signaller *signaller)
-{
-    signal_started = signaller;
-    forward_signals();
-    entry_watch();
-}
-
 /* ---- running ---- */
 
-int tasks_tell_end(const struct group_end *task)
+/* Prints why a task has failed, and returns its status. */
+static int tell_task_end(const struct group_end *task)
 {
     const char *name = slurm_node_name(task->node);
     const struct spawn_end *end = &task->end;
@@ -236,7 +230,7 @@ static int run_child(char **program)
     entry_watch();
     await_child(child, &ended);
     entry_note_end(&ended);
-    return tasks_tell_end(&ended);
+    return tell_task_end(&ended);
 }
 
 static int run_one(char **program)
@@ -246,7 +240,7 @@ static int run_one(char **program)
     struct spawned process;
     struct group_end ended = {.node = node};
     handle_t service;
-    tasks_choose_root(node, words);
+    choose_root(node, words);
     allocation_enter(node);
     err_t err = node_processes(node, &service);
     if (!err)
@@ -264,7 +258,7 @@ static int run_one(char **program)
     entry_watch();
     group_measure(&process, &ended);
     entry_note_end(&ended);
-    return tasks_tell_end(&ended);
+    return tell_task_end(&ended);
 }
 
 static int tell_lost_agent(const struct group_end *agent)
@@ -289,7 +283,7 @@ static int tell_event(const struct agent_event *event, const char *program)
     if (event->kind == AGENT_LOST)
         return tell_lost_agent(&ended);
     if (event->kind != AGENT_NOT_STARTED)
-        return tasks_tell_end(&ended);
+        return tell_task_end(&ended);
     if (step.details.is_saved)
         return tell_start(slurm_node_name(ended.node), program, ended.err);
     allocation_enter(ended.node);
@@ -308,7 +302,9 @@ static int run_with_agents(char **program)
     if (step.details.is_saved)
         control_close(control()); /* a connection would keep the task from being saved */
     root_start(&step.layout, step.nodes, step.details, program);
-    tasks_watch(signal_agents);
+    signal_started = signal_agents;
+    forward_signals();
+    entry_watch();
     for (bool is_killed = false; root_next(&event);) {
         if (event.kind == AGENT_DONE) /* SIGKILL can come before a task has started */
             return highest || succeeded == step.tasks ? highest : 128 + SIGKILL;
@@ -345,10 +341,8 @@ int tasks_run(char **program)
     first_node = srun_allocation() || slurm_members.count ? nodes[0] : step.nodes[0];
     start_options.contained = true;
     set_step_variables();
-    if (tasks_leave_member() || ((step.tasks > 1 || srun.labels) && steps_have_agents()))
+    if (tasks_leave_member() || step.tasks > 1 || srun.labels)
         return run_with_agents(program);
-    if (step.tasks > 1 || srun.labels)
-        return released_run(program);
     if (srun_allocation())
         return run_one(program);
     return run_child(program);

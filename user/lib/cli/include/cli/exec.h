@@ -21,6 +21,6 @@ const char *exec_advice(const char *program);
 bool exec_set_mpi_defaults(void);
 /* Adds a library to LD_PRELOAD, unless it is there. */
 bool exec_preload(const char *library);
-#define EXEC_MPICH_LIBRARY "/shoal/lib/mpi-finalize.so" /* see user/bin/mpi-rank/preload/finalize.c */
-/* For a step of one task: preloads user/bin/mpi-rank/preload/alone.c if the image has Open MPI 4. */
+#define EXEC_MPICH_LIBRARY "/shoal/lib/mpi-finalize.so" /* see user/bin/mpi/preload/finalize.c */
+/* For a step of one task: preloads user/bin/mpi/preload/alone.c if the image has Open MPI 4. */
 bool exec_prepare_single_task(void);

@@ -5,8 +5,7 @@
 #include <sched/spec.h>
 
 #define IMAGE_PROGRAM "/bin/image"
-#define MPI_PROGRAM   "/bin/mpi-rank"  /* goes in front of the command of an MPI rank that has no agent */
-#define RANK_PROGRAM  "/bin/step-rank" /* and this in front of a job's rank that has one */
+#define RANK_PROGRAM  "/bin/step-rank" /* goes in front of the command of an MPI job's task */
 
 #define TASK_START_PROGRAM "/bin/task-start" /* sets a task's variables and streams */
 

@@ -1,4 +1,4 @@
-/* jobs.exec.
+/* jobs.exec, and jobs.processes for a caller that starts the command itself.
  *
  *   - A command starts as a health check does, with the task's role, variables and layer.
  *   - It joins the task as a step does, so it is within the task's limits and ends with it.
@@ -174,6 +174,11 @@ static err_t start(struct task *task, const struct jobs_exec_in *in, char *const
     return E_OK;
 }
 
+static bool may_run_in(const struct task *task, uint32_t classes, handle_t authority)
+{
+    return may_change(classes, task->job->spec.classes) && has_permissions_of(authority, &task->job->spec);
+}
+
 /* The newest, if a task and its successor are both here. */
 static err_t find_task(uint32_t classes, const struct jobs_exec_in *in, struct task **task_out)
 {
@@ -184,7 +189,7 @@ static err_t find_task(uint32_t classes, const struct jobs_exec_in *in, struct t
     *task_out = task;
     if (!*task_out)
         return E_NOT_FOUND;
-    if (!may_change(classes, task->job->spec.classes) || !has_permissions_of(in->authority, &task->job->spec))
+    if (!may_run_in(task, classes, in->authority))
         return E_NO_RIGHT;
     if (task->phase != PHASE_RUNNING || task->keeping.is_saving || task->keeping.has_left)
         return E_AGAIN;
@@ -208,5 +213,32 @@ err_t runner_exec(uint32_t classes, const struct jobs_exec_in *in, struct jobs_e
         err = start(task, in, words, out);
     os_mutex_unlock(&runner.lock);
     free(words);
+    return err;
+}
+
+/* With `exec`, the caller could already start anything on this node in the job's role. */
+static err_t open_processes(uint32_t classes, const struct jobs_processes_in *in, handle_t *service_out)
+{
+    const uint64_t deadline = os_deadline_ms(CALL_MS);
+    const struct task *task = runner.tasks;
+    while (task && (task->row.job != in->job || task->phase > PHASE_RUNNING))
+        task = task->next;
+    if (!task || !task->job->spec.mpi || task->job->spec.allocation)
+        return E_NOT_FOUND;
+    if (!may_run_in(task, classes, in->authority))
+        return E_NO_RIGHT;
+    handle_t widened;
+    const uint32_t wanted = (task->job->spec.classes & ~(uint32_t)CLUSTER_MAY_SERVE) | CLUSTER_MAY_NODES;
+    TRY(cluster_narrow(job_server.cluster, deadline, wanted, task->job->spec.prefix, &widened));
+    const err_t err = cluster_node_service(widened, deadline, 0, "process", service_out);
+    os_handle_close(widened);
+    return err;
+}
+
+err_t runner_processes(uint32_t classes, const struct jobs_processes_in *in, handle_t *service_out)
+{
+    os_mutex_lock(&runner.lock);
+    const err_t err = open_processes(classes, in, service_out);
+    os_mutex_unlock(&runner.lock);
     return err;
 }

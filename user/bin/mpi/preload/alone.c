@@ -1,4 +1,4 @@
-/* A Linux library that srun preloads into a step of one task, which runs without mpi-rank.
+/* A Linux library that srun preloads into a step of one task, which runs without an agent.
  *
  * Open MPI 4 refuses to start in a step that has no PMIx server. This hides the step while it starts, so that it runs
  * as one rank, as it does in a batch script. */

@@ -1,13 +1,12 @@
-$(USER)/mpi-%.so: user/bin/mpi-rank/preload/%.c
+# The Linux programs and libraries that run beside MPI ranks in their image.
+$(USER)/mpi-%.so: user/bin/mpi/preload/%.c
 	@mkdir -p $(@D)
 	@$(CLANG) --target=x86_64-linux-gnu -O2 -fPIC -c $< -o $@.o
 	@$(LLD) -shared --strip-all -z noexecstack $@.o -o $@
 $(eval $(call BUNDLE_FILE,lib/mpi-finalize.so,$(USER)/mpi-finalize.so))
 $(eval $(call BUNDLE_FILE,lib/mpi-alone.so,$(USER)/mpi-alone.so))
 
-PROGRAM_SRCS_mpi-rank := $(MPI_SOURCES)
-PROGRAM_FLAGS_mpi-rank := $(MPI_INCLUDE)
-$(USER)/pmix/main.o: user/bin/mpi-rank/server/main.c user/bin/mpi-rank/server/libpmix.h
+$(USER)/pmix/main.o: user/bin/mpi/server/main.c user/bin/mpi/server/libpmix.h
 $(USER)/pmix/channel.o: user/lib/mpi/channel.c
 $(USER)/pmix/main.o $(USER)/pmix/channel.o: $(wildcard user/lib/mpi/include/mpi/*.h)
 	@$(MAKE_FOLDER)

@@ -1,4 +1,4 @@
-/* A Linux library that mpi-rank preloads, against two faults of MPICH's MPI_Finalize that Linux has too. */
+/* A Linux library that is preloaded into MPI ranks, against two faults of MPICH's MPI_Finalize that Linux has too. */
 #define _GNU_SOURCE
 #include <stdlib.h>
 #include <sys/socket.h>
