@@ -1,17 +1,13 @@
 service scheduler 0x2500 level 5 "The cluster's elected scheduler, reached through jobs.connect. Rows are in abi/job.h. A non-empty `refusal` says why nothing was changed"
 
+# Only tasks that release 0.6 or earlier has saved send `nodes`, `resolve`, `partition` and `partition_plan`.
+
 op submit 1 "Commit a job that has the permissions of `authority`. A specification with a known token is not submitted twice"
   in  bytes spec[3400]
   in  handle authority
   out u64 job
   out string refusal[255]
   fail E_NO_RIGHT, E_BAD_MESSAGE, E_FULL
-
-op find 2 "The struct job_row of a job by id or, with id 0, of the newest job with a name"
-  in  u64 job
-  in  string name[63]
-  out bytes row[512]
-  fail E_NOT_FOUND
 
 op list 3 "struct job_row of the jobs with an id above `after`"
   in  u64 after
@@ -41,13 +37,6 @@ op scale 8 "Change a job's task count"
   in  u32 count
   out string refusal[255]
   fail E_NOT_FOUND, E_NO_RIGHT
-
-op explain 9 "struct job_fit_row per node, for a job's pending tasks or, with id 0, for a specification"
-  in  u64 job
-  in  bytes spec[3400]
-  out string refusal[255]
-  out bytes rows[3072]
-  fail E_NOT_FOUND, E_BAD_MESSAGE
 
 op nodes 10 "struct job_node_row of the nodes with a number above `after`"
   in  u32 after
@@ -87,7 +76,7 @@ op summaries 21 "As `list`, with struct job_summary"
   in  u64 after
   out bytes rows[3900]
 
-op summary 22 "As `find`, with struct job_summary"
+op summary 22 "The struct job_summary of a job by id or, with id 0, of the newest job with a name"
   in  u64 job
   in  string name[63]
   out bytes row[512]
@@ -160,12 +149,6 @@ op partition 43 "The struct job_partition_row with this index"
   out bytes row[1024]
   fail E_NOT_FOUND
 
-op set_partition 44 "Add or replace the partition that a struct job_partition_row names, or remove it"
-  in  bytes row[1024]
-  in  bool removes
-  out string refusal[255]
-  fail E_NO_RIGHT, E_BAD_MESSAGE
-
 op owners 45 "struct job_owner_row of the owners from this user id on"
   in  u32 first
   out bytes rows[3900]
@@ -197,7 +180,7 @@ op partition_plan 50 "As `partition`, with struct job_partition_plan of abi/job_
   out bytes row[3072]
   fail E_NOT_FOUND
 
-op set_partition_plan 51 "As `set_partition`, with struct job_partition_plan"
+op set_partition_plan 51 "Add or replace the partition that a struct job_partition_plan names, or remove it"
   in  bytes row[3072]
   in  bool removes
   out string refusal[255]
@@ -244,7 +227,7 @@ op queue 62 "The summaries and briefs of the unfinished jobs with an id above `a
   in  u64 after
   out bytes page[3900]
 
-op stage 80 "Take the next part of a large specification of `total` bytes. `submit`, `update` and `explain` then take a struct sched_staged of sched/large.h in its place, once. After E_AGAIN from any of these, start again at offset 0"
+op stage 80 "Take the next part of a large specification of `total` bytes. `submit`, `update` and `fits` then take a struct sched_staged of sched/large.h in its place, once. After E_AGAIN from any of these, start again at offset 0"
   in  u64 token
   in  u32 total
   in  u32 offset
@@ -277,7 +260,7 @@ op all_nodes 91 "As `nodes`, which ends at NODES_MAX, for all numbers"
   in  u32 after
   out bytes rows[3900]
 
-op fits 92 "As `explain`, which ends at NODES_MAX, for the nodes with a number above `after`"
+op fits 92 "struct job_fit_row of the nodes with a number above `after`, for a job's pending tasks or, with id 0, for a specification"
   in  u64 job
   in  u32 after
   in  bytes spec[3400]

@@ -182,11 +182,9 @@ static struct job_partition_row *slot_for(struct sched *s, const char *name)
     return NULL;
 }
 
-/* Without a plan, the partition keeps its own. */
 static void set_partition(struct sched *s, const struct job_partition_row *row, const struct sched_partition_plan *plan,
                           bool removes, char refusal[JOB_TEXT_MAX + 1])
 {
-    refusal[0] = 0;
     if (!is_valid(row)) {
         REFUSE(refusal, "a partition's name has up to %u letters, digits, '.', '_' or '-'", JOB_PARTITION_NAME_MAX);
         return;
@@ -204,7 +202,7 @@ static void set_partition(struct sched *s, const struct job_partition_row *row, 
     if (removes)
         define(s, slot, &(struct job_partition_row){0}, (struct sched_partition_plan){0});
     else
-        define(s, slot, row, plan ? *plan : *plan_of(s, slot));
+        define(s, slot, row, *plan);
     store_partition(s, slot);
     for (struct job_partition_row *other = s->partitions; other < s->partitions + JOB_PARTITIONS_MAX; other++) {
         if (other != slot && other->is_default && slot->is_default) {
@@ -212,12 +210,6 @@ static void set_partition(struct sched *s, const struct job_partition_row *row, 
             store_partition(s, other);
         }
     }
-}
-
-void sched_set_partition(struct sched *s, const struct job_partition_row *row, bool removes,
-                         char refusal[JOB_TEXT_MAX + 1])
-{
-    set_partition(s, row, NULL, removes, refusal);
 }
 
 static void set_plan(struct sched *s, const struct job_partition_plan *given, const struct job_partition_groups *groups,

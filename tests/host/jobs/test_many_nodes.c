@@ -56,15 +56,10 @@ static void test_clients_read_all_nodes(void)
 static void test_released_messages_end_at_node_64(void)
 {
     struct job_node_row nodes[SCHEDULER_NODES_ROWS_MAX / sizeof(struct job_node_row)];
-    struct job_fit_row fits[NODES_MAX];
-    char refusal[JOB_TEXT_MAX + 1];
     uint32_t bytes;
     boot_all();
     const handle_t s = connect_as(ADMIN_CLASSES);
-    const uint64_t job = submit(QUICK "\nhold = yes");
     CHECK(!scheduler_nodes(s, DEADLINE_NEVER, 62, nodes, sizeof nodes, &bytes) && bytes == 2 * sizeof *nodes);
-    CHECK(!scheduler_explain(s, DEADLINE_NEVER, job, "", 0, refusal, fits, sizeof fits, &bytes) &&
-          bytes == sizeof fits);
 }
 
 static void test_a_partition_names_all_its_members(void)

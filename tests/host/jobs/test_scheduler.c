@@ -71,7 +71,7 @@ static void test_damaged_specifications(void)
     CHECK_EQUAL(scheduler_submit(s, NEVER, spec, sizeof spec, admin.cluster, &job, refusal), E_TOO_LONG);
     for (uint32_t length = 0; length < whole; length++) {
         CHECK_EQUAL(scheduler_submit(s, NEVER, spec, length, admin.cluster, &job, refusal), E_BAD_MESSAGE);
-        CHECK_EQUAL(scheduler_explain(s, NEVER, 0, spec, length, refusal, rows, sizeof rows, NULL), E_BAD_MESSAGE);
+        CHECK_EQUAL(scheduler_fits(s, NEVER, 0, 0, spec, length, refusal, rows, sizeof rows, NULL), E_BAD_MESSAGE);
     }
     for (uint32_t repeat = 0; repeat < 2; repeat++)
         CHECK(!scheduler_submit(s, NEVER, spec, whole, admin.cluster, &job, refusal) && job == 1);

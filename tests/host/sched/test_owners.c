@@ -18,7 +18,7 @@ static uint64_t submit_as(uint32_t user, const char *options)
 
 static bool set_partition(struct job_partition_row row, bool removes)
 {
-    sched_set_partition(s, &row, removes, world.refusal);
+    sched_set_partition_plan(s, &(struct job_partition_plan){.row = row}, removes, world.refusal);
     plan();
     return !world.refusal[0];
 }

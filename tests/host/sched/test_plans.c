@@ -234,8 +234,6 @@ static void test_nodes_and_states_of_a_partition(void)
     begin();
     CHECK(partition(2, JOB_PARTITION_DOWN) && !submit("partition=p;nodes=2") && !submit("partition=p;node=n1"));
     const uint64_t waiting = submit("partition=p;count=3");
-    sched_set_partition(s, &(struct job_partition_row){.name = "p"}, false, world.refusal); /* as release 0.5 does */
-    CHECK(plan());
     failover();
     CHECK(wait_row(waiting).cause == JOB_WAIT_PARTITION_DOWN && !submit("partition=p;node=n1"));
     CHECK(partition(2, JOB_PARTITION_DRAIN) && tasks_on(2, waiting) == 3);

@@ -47,7 +47,7 @@ static void end_rank(uint64_t id, uint32_t rank, uint32_t status)
 
 static void add_partition(struct job_partition_row row)
 {
-    sched_set_partition(s, &row, false, world.refusal);
+    sched_set_partition_plan(s, &(struct job_partition_plan){.row = row}, false, world.refusal);
     CHECK(!world.refusal[0]);
 }
 

@@ -198,12 +198,16 @@ static void scheduler_evict(struct sched_job *unused)
     sched_evict(s, draw_node());
 }
 
-static void scheduler_set_partition(struct sched_job *unused)
+static void scheduler_set_partition_plan(struct sched_job *unused)
 {
+    if (draw(2)) {
+        plans_change_partition();
+        return;
+    }
     const struct job_partition_row row = {
         .name = "part", .require = "fast", .default_ms = 60000, .is_default = !draw(6)};
     const struct job_partition_row second = {.name = "third", .require = "node=n3"}, *chosen = draw(2) ? &row : &second;
-    sched_set_partition(s, chosen, draw(4) == 0, world.refusal);
+    sched_set_partition_plan(s, &(struct job_partition_plan){.row = *chosen}, draw(4) == 0, world.refusal);
 }
 
 static void scheduler_set_limits(struct sched_job *job)
@@ -237,7 +241,7 @@ static void moves_step(struct sched_job *unused)
 
 /* ---- messages that change no job ---- */
 
-static void scheduler_explain(struct sched_job *job)
+static void scheduler_fits(struct sched_job *job)
 {
     struct job_fit_row rows[CLUSTER_NODES_MAX];
     CHECK(sched_explain(s, &job->spec, job, 0, rows, COUNT(rows)) == node_set_count(&world.nodes));
@@ -259,7 +263,6 @@ static void scheduler_summary(struct sched_job *job)
 }
 
 #define ONLY_READS                  NULL
-#define scheduler_find              ONLY_READS
 #define scheduler_list              ONLY_READS
 #define scheduler_tasks             ONLY_READS
 #define scheduler_spec              ONLY_READS
@@ -288,7 +291,6 @@ static void scheduler_summary(struct sched_job *job)
 #define scheduler_stage             ONLY_READS
 #define scheduler_all_nodes         ONLY_READS
 #define scheduler_partition_members ONLY_READS
-#define scheduler_fits              scheduler_explain
 #define scheduler_is_hindered       ONLY_READS
 #define scheduler_announcement      ONLY_READS
 

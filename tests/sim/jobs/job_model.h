@@ -98,7 +98,7 @@ void plans_reset(void);
 void plans_relax(void);
 void scheduler_set_license(struct sched_job *unused);
 void scheduler_set_window(struct sched_job *unused);
-void scheduler_set_partition_plan(struct sched_job *unused);
+void plans_change_partition(void);
 void scheduler_set_partition_groups(struct sched_job *unused);
 /* After a failed commit, the model takes what the new scheduler has. */
 void compare_plans(bool is_committed);

@@ -78,7 +78,7 @@ void scheduler_set_window(struct sched_job *unused)
     set_window(draw(PLANS), &row, removes);
 }
 
-void scheduler_set_partition_plan(struct sched_job *unused)
+void plans_change_partition(void)
 {
     struct job_partition_plan partition;
     if (!sched_partition_plan(s, draw(4), &partition))

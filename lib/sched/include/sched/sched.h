@@ -553,9 +553,7 @@ void sched_move(struct sched *s, struct sched_job *job, uint32_t rank, uint32_t 
                 char refusal_out[JOB_TEXT_MAX + 1]);
 void sched_suspend(struct sched *s, struct sched_job *job, bool suspended, bool force,
                    char refusal_out[JOB_TEXT_MAX + 1]);
-/* As scheduler.set_partition and scheduler.set_limits. */
-void sched_set_partition(struct sched *s, const struct job_partition_row *row, bool removes,
-                         char refusal_out[JOB_TEXT_MAX + 1]);
+/* As scheduler.set_limits. */
 void sched_set_limits(struct sched *s, uint32_t user, uint32_t which, const uint64_t limits[JOB_LIMITS],
                       char refusal_out[JOB_TEXT_MAX + 1]);
 /* As the operations of abi/idl/scheduler.msg with these names. */

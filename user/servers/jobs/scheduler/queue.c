@@ -87,18 +87,6 @@ err_t handle_partition(struct request *r, const struct scheduler_partition_in *i
     return sched_partition(sched, in->index, &row) ? E_OK : E_NOT_FOUND;
 }
 
-err_t handle_set_partition(struct request *r, const struct scheduler_set_partition_in *in,
-                           struct scheduler_set_partition_out *out)
-{
-    struct job_partition_row row;
-    if (in->row_length != sizeof row)
-        return E_BAD_MESSAGE;
-    TRY(begin_as_admin(r));
-    sched_set_partition(sched, memcpy(&row, in->row, sizeof row), in->removes, refusal);
-    ANSWER_REFUSAL(out, refusal);
-    return change_end();
-}
-
 err_t handle_partition_plan(struct request *r, const struct scheduler_partition_plan_in *in,
                             struct scheduler_partition_plan_out *out)
 {

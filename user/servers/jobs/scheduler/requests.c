@@ -52,18 +52,6 @@ static err_t handle_submit(struct request *r, const struct scheduler_submit_in *
     return sched_find(sched, out->job) ? E_OK : err;
 }
 
-static err_t handle_find(struct request *r, const struct scheduler_find_in *in, struct scheduler_find_out *out)
-{
-    const struct sched_job *job =
-        in->job ? sched_find(sched, in->job) : sched_find_name(sched, in->name, (uint32_t)r->badge);
-    if (!job)
-        return E_NOT_FOUND;
-    sched_describe(sched, job, rows.jobs);
-    out->row = rows.jobs;
-    out->row_length = sizeof rows.jobs[0];
-    return E_OK;
-}
-
 /* Index in sched->jobs of the first job with a higher id. */
 static uint32_t index_after(uint64_t id)
 {
@@ -326,19 +314,6 @@ static err_t handle_fits(struct request *r, const struct scheduler_fits_in *in, 
     return E_OK;
 }
 
-static err_t handle_explain(struct request *r, const struct scheduler_explain_in *in, struct scheduler_explain_out *out)
-{
-    const struct scheduler_fits_in first_page = {.job = in->job, .spec = in->spec, .spec_length = in->spec_length};
-    struct scheduler_fits_out page = {0};
-    const err_t err = handle_fits(r, &first_page, &page);
-    uint32_t count = page.rows_length / sizeof rows.fits[0];
-    while (count && rows.fits[count - 1].node > NODES_MAX)
-        count--;
-    ANSWER_ROWS(out, rows.fits, count);
-    ANSWER_REFUSAL(out, refusal);
-    return err;
-}
-
 static uint32_t collect_nodes(uint32_t after, uint32_t highest)
 {
     uint32_t count = 0, node = after;
@@ -391,7 +366,6 @@ static err_t handle_is_hindered(struct request *r, const struct scheduler_is_hin
 const struct scheduler_server scheduler_handlers = {
     .is_hindered = handle_is_hindered,
     .submit = handle_submit,
-    .find = handle_find,
     .list = handle_list,
     .tasks = handle_tasks,
     .task_versions = handle_task_versions,
@@ -402,7 +376,6 @@ const struct scheduler_server scheduler_handlers = {
     .wait = handle_wait,
     .stop = handle_stop,
     .scale = handle_scale,
-    .explain = handle_explain,
     .fits = handle_fits,
     .nodes = handle_nodes,
     .all_nodes = handle_all_nodes,
@@ -428,7 +401,6 @@ const struct scheduler_server scheduler_handlers = {
     .waits = handle_waits,
     .set_limits = handle_set_limits,
     .owners = handle_owners,
-    .set_partition = handle_set_partition,
     .partition = handle_partition,
     .partition_plan = handle_partition_plan,
     .partition_members = handle_partition_members,

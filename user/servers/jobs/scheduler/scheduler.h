@@ -99,8 +99,6 @@ err_t handle_set_ranks(struct request *r, const struct scheduler_set_ranks_in *i
 err_t handle_requeue(struct request *r, const struct scheduler_requeue_in *in, struct scheduler_requeue_out *out);
 err_t handle_waits(struct request *r, const struct scheduler_waits_in *in, struct scheduler_waits_out *out);
 err_t handle_partition(struct request *r, const struct scheduler_partition_in *in, struct scheduler_partition_out *out);
-err_t handle_set_partition(struct request *r, const struct scheduler_set_partition_in *in,
-                           struct scheduler_set_partition_out *out);
 err_t handle_partition_plan(struct request *r, const struct scheduler_partition_plan_in *in,
                             struct scheduler_partition_plan_out *out);
 err_t handle_partition_members(struct request *r, const struct scheduler_partition_members_in *in,
