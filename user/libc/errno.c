@@ -70,7 +70,7 @@ static void explain_once(err_t err)
 
 int libc_errno(err_t err)
 {
-    if (err == E_CHECKING)
+    if (err == E_CHECKING || err == E_NOT_FINALIZED)
         explain_once(err);
     if (err == E_LOOP || err == E_FINAL_LINK)
         return ELOOP;

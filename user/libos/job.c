@@ -77,6 +77,8 @@ static err_t find_nodes(handle_t cluster, const char *name, uint64_t deadline, u
     uint32_t bytes;
     if (!cluster || cluster_status(cluster, deadline, &status, sizeof status, &bytes))
         return E_NOT_FOUND;
+    if (status.reason == CLUSTER_REASON_NOT_FINALIZED)
+        return E_NOT_FOUND;
     if (!status.quorum && status.state < CLUSTER_FOLLOW) /* a member waits, since it may only be an election */
         return E_NOT_FOUND;
     err_t err = connect_once(cluster, JOB_INTENT_QUERY, deadline, &scheduler);

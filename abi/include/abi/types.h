@@ -12,7 +12,7 @@ enum {
 #define ERROR(name, number, text) name = number,
 #include "../../errno.def"
 #undef ERROR
-    E_COUNT = 55
+    E_COUNT = 56
 };
 
 enum {

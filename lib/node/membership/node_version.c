@@ -41,6 +41,12 @@ void node_version_run(struct node *n)
         node_log_keep_level(n);
 }
 
+bool node_awaits_finalize(const struct node *n)
+{
+    return n->config.level > LEVEL_PREVIOUS_RELEASE && n->tables && n->proposals.applied_join &&
+           tables_level(n->tables) < LEVEL_PREVIOUS_RELEASE;
+}
+
 /* ---- links ---- */
 
 static struct hello_version own_version(const struct node *n)

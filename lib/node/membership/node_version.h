@@ -32,6 +32,8 @@ uint32_t node_version_word(const struct node *n); /* for the superblock */
 /* E_NOT_SUPPORTED: the disk needs a newer image. E_CORRUPT: no release wrote this word. */
 err_t node_version_of_word(const struct node *n, uint32_t word, struct node_levels *levels_out);
 void node_version_run(struct node *n); /* records a newly committed level */
+/* This node has joined a cluster whose level is too low for its servers. */
+bool node_awaits_finalize(const struct node *n);
 
 void node_version_put(const struct node *n, struct wire_writer *w);
 void node_version_get(struct wire_reader *r, struct hello *h);

@@ -164,6 +164,10 @@ static enum cluster_reason stopped_by(enum trouble trouble)
 enum cluster_reason node_waiting(struct node *n, struct text *t)
 {
     enum cluster_state state = node_state(n);
+    if (state == CLUSTER_MEMBER && node_awaits_finalize(n)) { /* no other reason may hide it: the servers obey it */
+        text_format(t, "`upgrade finalize`: the cluster is at format level %u", tables_level(n->tables));
+        return CLUSTER_REASON_NOT_FINALIZED;
+    }
     if (n->problem)
         return because(t, node_superseded(n) ? CLUSTER_REASON_SUPERSEDED : stopped_by(n->trouble), n->problem);
     if (state != CLUSTER_MEMBER && node_put_key_missing(n, t))

@@ -165,6 +165,7 @@ void tasks_unlock(void) {}
 bool task_is_waiting(handle_t thread) { return true; }
 err_t tasks_relock(err_t result) { return result; }
 void channel_choose_cipher(void) {}
+bool cluster_awaits_finalize(void) { return false; }
 void cluster_await_membership(void) {}
 void transport_listen(void *unused) {}
 err_t spilling_add_task(void) { return E_OK; }

@@ -113,6 +113,8 @@ err_t scheduler_result(struct control *c, err_t err)
                             "program's permissions");
     if (err == E_BAD_SYSCALL)
         return control_fail(c, err, "the scheduler still runs an older release; finish the upgrade first");
+    if (err == E_NOT_FINALIZED)
+        return control_fail(c, err, "%s", os_error_text(err));
     if (err == E_FULL || err == E_NO_MEMORY)
         return control_fail(c, err, "the scheduler is out of %s",
                             err == E_FULL ? "space in the cluster's tables" : "memory");

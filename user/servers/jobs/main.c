@@ -26,7 +26,9 @@ static err_t connect_while_inactive(enum job_intent intent)
     uint8_t value[256];
     uint64_t revision, deadline = os_deadline_ms(TABLES_MS);
     uint32_t bytes;
-    err_t err;
+    err_t err = check_finalized();
+    if (err == E_NOT_FINALIZED)
+        return err;
     if (intent == JOB_INTENT_QUERY)
         err = cluster_get(job_server.cluster, deadline, SCHED_HEAD_KEY, &revision, value, sizeof value, &bytes);
     else

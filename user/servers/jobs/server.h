@@ -71,6 +71,8 @@ static inline bool may_change(uint32_t classes, uint32_t job_classes)
 /* watch.c */
 /* The cluster's format level, as far as this node knows. It never falls. */
 uint32_t format_level(void);
+/* E_NOT_FINALIZED: the cluster is below LEVEL_PREVIOUS_RELEASE, so no job may start. E_AGAIN: this node cannot tell. */
+err_t check_finalized(void);
 void head_thread(void);
 /* For the scheduler: the nodes whose registrations have changed since the last call. False: any may have. */
 bool registrations_take_changed(struct node_set *changed_out);

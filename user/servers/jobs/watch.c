@@ -114,11 +114,28 @@ static void election_thread(void)
     }
 }
 
+err_t check_finalized(void)
+{
+    struct cluster_status status;
+    uint32_t bytes;
+    if (cluster_status(job_server.cluster, DEADLINE_NEVER, &status, sizeof status, &bytes) ||
+        status.state != CLUSTER_MEMBER)
+        return E_AGAIN;
+    return status.reason == CLUSTER_REASON_NOT_FINALIZED ? E_NOT_FINALIZED : E_OK;
+}
+
+static void await_finalized(void)
+{
+    for (uint32_t state;; pause_ms(RETRY_MS)) {
+        (void)cluster_wait_state(job_server.cluster, DEADLINE_NEVER, CLUSTER_MEMBER, &state);
+        if (check_finalized() == E_OK)
+            return;
+    }
+}
+
 /* Blocks. */
 static void await_first_job(struct watch *w)
 {
-    uint32_t state;
-    (void)cluster_wait_state(job_server.cluster, DEADLINE_NEVER, CLUSTER_MEMBER, &state);
     while (!watch_next(w)) {
         err_t err = cluster_records(job_server.cluster, DEADLINE_NEVER, SCHED_KEY_PREFIX, "", w->changes,
                                     sizeof w->changes, &w->bytes);
@@ -162,6 +179,7 @@ static void signal_changes(const struct watch *w)
 void head_thread(void)
 {
     static struct watch w = {.watched = CLUSTER_WATCH_KEYS, .prefix = SCHED_WATCH_PREFIX};
+    await_finalized();
     await_first_job(&w);
     activate();
     for (;;) {

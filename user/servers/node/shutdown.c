@@ -146,7 +146,8 @@ static void commit_files(uint64_t log_position)
     handle_t files;
     if (shoal_data_service(&files))
         return;
-    if (fs_sync(files, os_deadline_ms(FILES_MS)) || log_has_event(log_position, LOG_EVENT_WRITES_LOST)) {
+    const err_t err = fs_sync(files, os_deadline_ms(FILES_MS));
+    if ((err && err != E_NOT_FINALIZED) || log_has_event(log_position, LOG_EVENT_WRITES_LOST)) {
         event_add("power", THIS_NODE, WRITES_LOST);
         warn_on_console("tty0");
         warn_on_console("tty2");

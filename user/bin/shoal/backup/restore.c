@@ -61,8 +61,6 @@ static int raise_counters(const struct restore *r, const struct backup_summary *
     uint64_t fence = ((s->fence >> 56) + 1) << 56 | (uint64_t)(uint32_t)time(NULL) << 24;
     err_t err = cluster_raise_counters(shoal_cluster(), shoal_in_ms(CALL_MS),
                                        fence > r->fence_above ? fence : r->fence_above, s->sequence, s->job);
-    if (err == E_NOT_SUPPORTED)
-        return fail("this cluster is below format level 3; run `upgrade finalize` first");
     return err ? fail("cannot raise the fencing tokens: %s", words_for(err)) : 0;
 }
 
@@ -265,6 +263,8 @@ int restore_run(int argc, char **argv)
     };
     if (!parse_words(argv + 1, restore_options, 0, 1, 1))
         return usage();
+    if (!r.check && control_require_finalized(control()))
+        return fail("%s", control()->error);
     r.path = parsed.operands[0];
     FILE *file = strcmp(r.path, "-") == 0 ? stdin : fopen(r.path, "rb");
     if (!file)

@@ -2,6 +2,7 @@
 #include "recover_data.h"
 #include "../shoal.h"
 
+#include <control/cluster.h>
 #include <control/storage.h>
 #include <idl/fs.h>
 #include <os/syscall.h>
@@ -43,6 +44,8 @@ static const struct control_storage *await_report(void)
 {
     struct cluster_status status;
     for (uint64_t deadline = shoal_in_ms(QUORUM_MS); shoal_now_ns() < deadline; usleep(POLL_US)) {
+        if (control_require_finalized(control()))
+            break;
         const struct control_storage *report = cluster_status_read(&status) && status.quorum ? read_storage() : NULL;
         if (report && (report->status.epoch || report->status.health == FS_UNUSED))
             return report;
@@ -68,6 +71,11 @@ static void abandon(uint32_t node)
 void data_recover(const struct node_set *lost)
 {
     const struct control_storage *report = await_report();
+    if (control_require_finalized(control())) {
+        puts("/data: once the other survivors have joined, remove the lost nodes and run `upgrade finalize`.\n"
+             "If `fs status` then shows no quorum, run `fs abandon` for each lost node.");
+        return;
+    }
     if (report && report->status.health != FS_UNAVAILABLE)
         return;
     struct node_set storing = {0};

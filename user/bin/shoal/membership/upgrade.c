@@ -170,6 +170,8 @@ static void tell_pending(const struct rollout *u)
 
 static int upgrade_all(struct rollout *u)
 {
+    if (control_require_finalized(control()))
+        return fail("%s", control()->error);
     if (rollout_begin(u) || check_health(u))
         return 1;
     const bool includes_self = node_set_has(&u->pending, u->self);

@@ -6,6 +6,7 @@
 #include <control/cluster.h>
 #include <control/health.h>
 #include <control/storage.h>
+#include <shoal/cluster.h>
 #include <shoal/nodes.h>
 
 #define MEMBERS_MS 90000u
@@ -26,6 +27,14 @@ err_t control_level_read(handle_t cluster, uint32_t *level_out)
     uint8_t rows[CLUSTER_VERSIONS_ROWS_MAX];
     uint32_t bytes;
     return cluster_versions(cluster, DEADLINE_NEVER, level_out, rows, sizeof rows, &bytes);
+}
+
+err_t control_require_finalized(struct control *c)
+{
+    struct cluster_status status;
+    if (shoal_cluster_status(c->cluster, DEADLINE_NEVER, &status) || status.reason != CLUSTER_REASON_NOT_FINALIZED)
+        return E_OK;
+    return control_fail(c, E_NOT_FINALIZED, "an admin must first run `upgrade finalize`; see `status`");
 }
 
 static err_t append_versions(struct control_versions *v, const struct cluster_version *page, uint32_t count)

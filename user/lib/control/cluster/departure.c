@@ -40,7 +40,7 @@ static err_t ask(struct control *c, struct departure *d, uint32_t patience_ms)
         err_t err = ask_once(c, d);
         if (!err && d->verdict != FS_DEPARTURE_REFUSED)
             return E_OK;
-        if (err == E_NO_RIGHT)
+        if (err == E_NO_RIGHT || err == E_NOT_FINALIZED)
             return control_fail(c, err, "%u: %s", d->node, control_error_text(c->cluster, err, text));
         if (os_deadline_ms(0) < deadline)
             continue;
@@ -72,7 +72,8 @@ static err_t await_verdict(struct control *c, struct departure *d, enum fs_depar
 
 err_t control_storage_keep(struct control *c, uint32_t node)
 {
-    return ask(c, &(struct departure){.node = node, .how = FS_DEPART_KEEP_DATA}, FIRST_ASK_MS);
+    const err_t err = ask(c, &(struct departure){.node = node, .how = FS_DEPART_KEEP_DATA}, FIRST_ASK_MS);
+    return err == E_NOT_FINALIZED ? E_OK : err; /* nothing moves the node's data */
 }
 
 err_t control_storage_await_drain(struct control *c, uint32_t node)
@@ -100,10 +101,27 @@ static err_t copy_before_removal(struct control *c, struct departure *d)
     return control_fail(c, E_CONFLICT, "/data still needs node %u", d->node);
 }
 
+/* /data cannot answer before the upgrade is finalized, and that needs every member. So a missing one may go unasked. */
+static err_t release_before_finalize(struct control *c, uint32_t node)
+{
+    struct control_versions versions = {0};
+    const err_t err = control_versions_read(c->cluster, &versions);
+    const struct cluster_version *row = control_versions_find(&versions, node);
+    const bool is_ready = row && row->joined;
+    free(versions.rows);
+    if (err || is_ready)
+        return control_fail(c, E_CONFLICT, "node %u is up; run `upgrade finalize` first, so that its data can be copied",
+                            node);
+    control_warn(c, "node %u: keep its disks until `fs status` shows a healthy /data after `upgrade finalize`", node);
+    return E_OK;
+}
+
 err_t control_storage_release(struct control *c, uint32_t node, enum fs_depart how)
 {
     struct departure d = {.node = node, .how = how};
     err_t err = ask(c, &d, FIRST_ASK_MS);
+    if (err == E_NOT_FINALIZED && how == FS_DEPART_REMOVE)
+        return release_before_finalize(c, node);
     if (err || how == FS_DEPART_DRAIN)
         return err;
     return copy_before_removal(c, &d);

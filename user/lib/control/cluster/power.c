@@ -182,7 +182,7 @@ static err_t judge(struct control *c, struct survey *s, uint32_t node)
     if (!err)
         err = judge_stores(c, s, storage, node);
     free(storage);
-    return err;
+    return err == E_NOT_FINALIZED ? E_OK : err; /* /data does not run, so it cannot stop */
 }
 
 /* A file server that does not answer is no obstacle, since the reboot may be meant to cure that. */

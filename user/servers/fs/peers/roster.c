@@ -304,6 +304,8 @@ err_t volume_open(struct fs *fs)
     mutex_lock(&fs->volume->creating);
     for (err_t err = E_OK; !fs->roster && err != E_NOT_SUPPORTED && retry_again(&retry);) {
         err = roster_refresh(fs);
+        if (err == E_NOT_FINALIZED)
+            break;
         if (err == E_NOT_FOUND)
             fs->volume->create(fs, host_now() + PATIENCE / 2 > retry.deadline);
     }

@@ -62,7 +62,8 @@ void random_bytes(void *to, size_t bytes);
 bool disk_is_being_checked(void); /* for being blank; blocks */
 
 /* cluster.c */
-void cluster_await_membership(void);
+bool cluster_awaits_finalize(void);  /* blocks, but only until the server has begun to work */
+void cluster_await_membership(void); /* and for LEVEL_PREVIOUS_RELEASE */
 err_t cluster_find_peer(uint32_t node, struct peer_address *address);
 /* `id` 0 asks for the key in use. */
 err_t cluster_service_key(uint64_t *id, uint8_t key[32]);

@@ -211,7 +211,9 @@ static err_t serve(const struct service *service, struct request *r, struct subj
 {
     struct worker *w = r->server->context;
     w->request = r;
-    err_t err = vfs_dispatch(service, r);
+    err_t err = E_NOT_FINALIZED;
+    if (!cluster_awaits_finalize())
+        err = vfs_dispatch(service, r);
     w->request = NULL;
     refusal_note(r, err);
     if (err == E_QUOTA)

@@ -22,6 +22,8 @@ struct control_versions {
 
 /* The cluster's committed format level. */
 err_t control_level_read(handle_t cluster, uint32_t *level_out);
+/* For a command that stores something in keys alone. E_NOT_FINALIZED: the cluster is below LEVEL_PREVIOUS_RELEASE. */
+err_t control_require_finalized(struct control *c);
 /* Replaces the rows. There are none after an error. */
 err_t control_versions_read(handle_t cluster, struct control_versions *out);
 /* NULL: none. */

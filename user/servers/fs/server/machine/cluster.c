@@ -18,6 +18,7 @@
 
 static uint32_t node_count;
 
+/* Without a number the server opens no store, and talks to no peer. */
 static err_t learn_own_number(void)
 {
     struct cluster_status status;
@@ -27,16 +28,29 @@ static err_t learn_own_number(void)
     TRY(UNLOCKED(cluster_status(SERVICE, &status, sizeof status, &length)));
     if (status.state != CLUSTER_MEMBER || !status.node)
         return status.state == CLUSTER_LOCAL && !os_setting("voters") ? E_NOT_SUPPORTED : E_AGAIN;
+    if (status.reason == CLUSTER_REASON_NOT_FINALIZED)
+        return E_NOT_FINALIZED;
     if (!the_fs.node)
         fs_init(&the_fs, status.node, os_setting("failure_domain"));
     return E_OK;
 }
 
+bool cluster_awaits_finalize(void)
+{
+    return learn_own_number() == E_NOT_FINALIZED;
+}
+
 void cluster_await_membership(void)
 {
     handle_t cluster = os_startup_handle(STARTUP_CLUSTER);
-    while (UNLOCKED(cluster_wait_state(cluster, DEADLINE_NEVER, CLUSTER_MEMBER, NULL)) || learn_own_number())
-        pause_for(2 * NS_PER_S);
+    for (;;) {
+        err_t err = UNLOCKED(cluster_wait_state(cluster, DEADLINE_NEVER, CLUSTER_MEMBER, NULL));
+        if (!err)
+            err = learn_own_number();
+        if (!err)
+            return;
+        pause_for(err == E_NOT_FINALIZED ? NS_PER_S / 4 : 2 * NS_PER_S);
+    }
 }
 
 static err_t read_nodes(struct array *rows)
