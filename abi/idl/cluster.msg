@@ -265,7 +265,7 @@ op versions 110 "struct cluster_version rows of abi/version.h, and the cluster's
 op finalize 111 "Ask the leader to raise the format level to this image's. Repeat it until `versions` shows the level. E_BUSY: a node is down or older"
   fail E_BUSY, E_NOT_DELIVERED, E_NO_RIGHT
 
-op reboot 112 "Reboot a node in three seconds. E_NOT_SUPPORTED: it runs release 0.1"
+op reboot 112 "Reboot a node in three seconds"
   in  u32 node
   fail E_NOT_SUPPORTED, E_NOT_DELIVERED, E_NO_RIGHT
 
@@ -305,7 +305,7 @@ op get_large 117 "As get, for a value of any size"
   out u32 size
   fail E_NOT_FOUND, E_TOO_LONG, E_NO_RIGHT
 
-op power 120 "Ask a node (0: this one) to stop its work and then reboot or power off: enum cluster_power. E_NOT_SUPPORTED: it runs release 0.2 or older"
+op power 120 "Ask a node (0: this one) to stop its work and then reboot or power off: enum cluster_power"
   in  u32 node
   in  u32 how
   fail E_INVALID, E_NOT_SUPPORTED, E_NOT_DELIVERED, E_NO_RIGHT

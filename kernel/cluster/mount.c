@@ -53,7 +53,6 @@ static bool hook_call_message(void *context, uint32_t node, const uint8_t *messa
 static const uint8_t *hook_call_next(void *context, uint32_t node, size_t *bytes_out)
 {
     uint64_t flags = cluster_enter();
-    remote_session_protocol(node, node_peer_protocol(cluster.node, node));
     const uint8_t *message = remote_next_outgoing(node, bytes_out);
     cluster_leave(flags);
     return message;

@@ -188,7 +188,7 @@ void machines_start(void)
 {
     for (uint32_t i = 1; i <= w.p.nodes; i++) {
         w.nodes[i].number = i;
-        w.nodes[i].level = w.p.older ? NODE_LEVEL_OLDEST : TABLES_LEVEL_NOW;
+        w.nodes[i].level = w.p.older ? older_level() : TABLES_LEVEL_NOW;
         w.nodes[i].drift_ppm = (int64_t)rng_below(2 * w.p.drift_ppm + 1) - w.p.drift_ppm;
     }
     for (uint32_t i = 1; i <= w.p.nodes; i++)

@@ -8,7 +8,7 @@ struct model model;
 void model_start(void)
 {
     model.index = 1;
-    model.level = w.p.older ? NODE_LEVEL_OLDEST : TABLES_LEVEL_NOW;
+    model.level = w.p.older ? older_level() : TABLES_LEVEL_NOW;
     model.lease_ns = 5 * SECOND;
 }
 

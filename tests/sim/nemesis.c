@@ -389,6 +389,12 @@ static void crash_now(struct machine *n, uint64_t life)
               NULL, 0);
 }
 
+/* At the oldest level, nodes of different images refuse each other. */
+uint32_t older_level(void)
+{
+    return w.seed / 4 % 2 ? NODE_LEVEL_OLDEST : LEVEL_PREVIOUS_RELEASE;
+}
+
 static void upgrade(struct machine *n)
 {
     if (n->level == TABLES_LEVEL_NOW)
@@ -412,7 +418,7 @@ static void change_image(struct machine *n)
         upgrade(n);
     } else if (w.p.older && rng_chance(model.level < TABLES_LEVEL_NOW ? 100000 : 30000)) {
         crash(n);
-        n->level = NODE_LEVEL_OLDEST;
+        n->level = older_level();
         w.s.upgrades++;
     } else if (machine_enter(n)) {
         node_finalize(n->node);

@@ -34,7 +34,7 @@ struct parameters {
     uint64_t heartbeat_ns, election_ns;
     uint64_t delay_low_ns, delay_high_ns;
     uint32_t loss, duplication, slow_packet; /* per million */
-    bool older;                              /* the cluster begins at the oldest level */
+    bool older;                              /* the cluster begins at older_level() */
     bool high_numbers;                       /* the last two machines ask for node numbers above NODES_MAX */
     uint32_t upgrade;                        /* one of them gets the newer */
     uint32_t message_fault;                  /* a Raft message is lost or comes late, although its link works */
@@ -283,6 +283,7 @@ void nemesis_promised(struct machine *n); /* it just sent a vote or an acknowled
 void nemesis_leads(struct machine *n);    /* it was just elected, or decides for the first time */
 bool nemesis_lost_majority(void);
 void nemesis_too_old(struct machine *n);
+uint32_t older_level(void);
 void nemesis_end(void);  /* nothing of an operator's happens any more */
 void nemesis_calm(void); /* heals a quorum for ever and leaves the rest broken */
 /* Links the rest again. Who leads, and should go on; NULL: nobody, or it hands over, or one of the rest had a newer

@@ -303,7 +303,7 @@ void speech_message(struct text *t, const struct raft *r, const struct raft_mess
 
 /* ---- messages, in ---- */
 
-/* A core that has nothing but the entries of one message: raft_wire_encode_as() takes them out of a log. */
+/* A core that has nothing but the entries of one message: raft_wire_encode() takes them out of a log. */
 static struct raft holder;
 static struct raft_slot slots[4096];
 static uint8_t bytes[1u << 20], payload[RAFT_ENTRY_BYTES_MAX];
@@ -410,7 +410,7 @@ const char *speech_read_message(const struct json *value, uint64_t cluster, void
         why = read_snapshot(value, &m, &snapshot, &chunk);
     if (why != NULL)
         return why;
-    return raft_wire_encode_as(RAFT_WIRE_VERSION, &holder, &m, chunk, to, room, bytes_out) == E_OK
+    return raft_wire_encode(&holder, &m, chunk, to, room, bytes_out) == E_OK
                ? NULL
                : "the message is too long";
 }

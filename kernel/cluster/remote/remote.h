@@ -25,8 +25,6 @@ void remote_own_node(uint32_t node);
 /* ---- called by the cluster thread, which owns the links; `node` is 1..CLUSTER_NODES_MAX ---- */
 /* A link session with `node` stands; `boot` is the peer's boot id. Any earlier one has been ended. */
 void remote_session_begin(uint32_t node, const uint64_t boot[2]);
-/* The protocol version that the peer speaks. Until this is called, the oldest is assumed. */
-void remote_session_protocol(uint32_t node, uint32_t protocol);
 /* It ended: calls on it get E_UNKNOWN (E_NOT_DELIVERED if never fetched), stand-ins of its objects E_GONE, and what the
  * peer held here is closed. */
 void remote_session_end(uint32_t node);

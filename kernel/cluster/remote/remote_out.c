@@ -183,7 +183,7 @@ void remote_call_interrupt(struct call *c)
     struct remote_call_out *o = c->context;
     if (!o->started)
         call_fail(finish(o), E_INTERRUPTED);
-    else if (!o->queued && o->peer->protocol >= REMOTE_PROTOCOL_SCALED)
+    else if (!o->queued)
         tell_peer(o, REMOTE_INTERRUPT);
 }
 

@@ -110,16 +110,6 @@ void remote_session_begin(uint32_t node, const uint64_t boot[2])
     p->boot[1] = boot[1];
     p->up = true;
     p->broken = false;
-    p->protocol = 0;
-}
-
-void remote_session_protocol(uint32_t node, uint32_t protocol)
-{
-    struct remote_peer *p = remote_peer_get(node);
-    if (p && p->protocol != protocol) {
-        p->protocol = protocol;
-        remote_capacity_grew(p);
-    }
 }
 
 void remote_session_end(uint32_t node)
@@ -134,7 +124,7 @@ void remote_session_end(uint32_t node)
     remote_queue_clear(p);
     remote_imports_clear(p);
     remote_exports_clear(p);
-    assert(p->queued_bytes == 0 && p->shares.total.bytes == 0 && p->imports.count == 0 && p->exports.count == 0);
+    assert(p->queued_bytes == 0 && p->shares.total_bytes == 0 && p->imports.count == 0 && p->exports.count == 0);
 }
 
 static bool receive_signal(struct remote_peer *p, const struct remote_message *m)

@@ -11,7 +11,6 @@
 #include <kernel/ipc.h>
 #include <kernel/object.h>
 
-#define REMOTE_PROTOCOL_SCALED 3u /* has REMOTE_INTERRUPT and no fixed number of calls */
 
 #define REMOTE_FINDS       4096u
 #define REMOTE_OFFERS      16u
@@ -79,13 +78,9 @@ struct remote_find_slot {
     void *context;
 };
 
-struct remote_usage {
-    uint32_t calls, bytes;
-};
-
 /* Callers and targets are counted by hash: those that collide have one share between them. */
 struct remote_shares {
-    struct remote_usage total, callers[1u << REMOTE_MAP_BITS];
+    uint32_t total_bytes, caller_bytes[1u << REMOTE_MAP_BITS];
     uint32_t bulk_bytes[1u << REMOTE_MAP_BITS];
 };
 
@@ -104,7 +99,7 @@ struct remote_spare {
 };
 
 struct remote_peer {
-    uint32_t node, protocol;
+    uint32_t node;
     bool up;
     bool broken; /* something that must not be lost was: the session has to end */
     uint64_t boot[2];

@@ -9,7 +9,6 @@
 #include <kernel/sched.h>
 
 #define CALL_BYTES       512u
-#define PROTOCOL_2_CALLS 32u /* such a peer rejects any more */
 
 void remote_share_describe(struct remote_call_out *o)
 {
@@ -23,26 +22,22 @@ void remote_share_describe(struct remote_call_out *o)
 bool remote_share_allows(const struct remote_call_out *o)
 {
     const struct remote_shares *s = &o->peer->shares;
-    uint64_t capacity = remote_call_capacity(), held = s->callers[o->caller].bytes;
-    if (o->peer->protocol < REMOTE_PROTOCOL_SCALED)
-        return s->total.calls + s->callers[o->caller].calls < PROTOCOL_2_CALLS;
+    uint64_t capacity = remote_call_capacity(), held = s->caller_bytes[o->caller];
     if (o->bulk) {
         uint64_t at_target = s->bulk_bytes[remote_hash(o->target)];
         if (at_target > held)
             held = at_target;
         capacity -= capacity / 4; /* reserved for short calls */
     }
-    return s->total.bytes + held + o->cost <= capacity;
+    return s->total_bytes + held + o->cost <= capacity;
 }
 
 void remote_share_count(const struct remote_call_out *o, int32_t calls)
 {
     struct remote_shares *s = &o->peer->shares;
     uint32_t bytes = (uint32_t)calls * o->cost;
-    s->total.calls += (uint32_t)calls;
-    s->total.bytes += bytes;
-    s->callers[o->caller].calls += (uint32_t)calls;
-    s->callers[o->caller].bytes += bytes;
+    s->total_bytes += bytes;
+    s->caller_bytes[o->caller] += bytes;
     if (o->bulk)
         s->bulk_bytes[remote_hash(o->target)] += bytes;
 }

@@ -15,7 +15,7 @@ enum remote_kind {
     REMOTE_FIND = 6,
     REMOTE_FOUND = 7,
     REMOTE_REPLY = 8,
-    REMOTE_INTERRUPT = 9 /* protocol 3 */
+    REMOTE_INTERRUPT = 9
 };
 
 /* Whose object a handle on its way is of. */

@@ -238,16 +238,14 @@ static void send_message(struct node *n, const struct raft_message *m)
 {
     struct other *o = node_other_by_raft(n, m->to.node);
     size_t bytes;
-    if (!o || !o->heard || o->hello.log_id[0] != m->to.log || must_give_way(n, m) || must_wait_for_link(n, o, m))
+    if (!o || !o->heard || o->hello.is_refused || o->hello.log_id[0] != m->to.log || must_give_way(n, m) || must_wait_for_link(n, o, m))
         return;
     if ((m->type == RAFT_MSG_PREVOTE || m->type == RAFT_MSG_VOTE) && node_is_removed(n))
         return; /* it does not know of its removal by its own log, and disturbs nobody */
     const uint8_t *chunk = m->type == RAFT_MSG_SNAPSHOT ? chunk_bytes(n, m) : NULL;
     if (m->type == RAFT_MSG_SNAPSHOT && !chunk)
         return;
-    uint32_t version = o->hello.level < RAFT_WIRE_VERSION ? o->hello.level : RAFT_WIRE_VERSION;
-    if (raft_wire_encode_as(version, n->raft, m, chunk, n->consensus.scratch, n->consensus.scratch_bytes - 1, &bytes) ==
-        E_OK)
+    if (raft_wire_encode(n->raft, m, chunk, n->consensus.scratch, n->consensus.scratch_bytes - 1, &bytes) == E_OK)
         node_send_control(n, o, CONTROL_RAFT, n->consensus.scratch, bytes);
 }
 

@@ -83,7 +83,7 @@ static void send_hello(struct node *n, struct other *o)
     wire_put_u32(&w, n->config.level);
     wire_put_u64(&w, n->space.snapshot_room);
     node_version_put(n, &w);
-    if (number > NODES_MAX) /* earlier releases refuse it in the first place, and skip it here */
+    if (number > NODES_MAX)
         wire_put_u16(&w, (uint16_t)number);
     if (node_send_control(n, o, CONTROL_HELLO, bytes, w.used))
         o->told_leaderless = !n->consensus.was_led;
@@ -129,10 +129,10 @@ void node_hello_all(struct node *n)
     plan_hello(n);
 }
 
-/* `raft recover` must learn at once that a leader is back. In earlier releases it also needs frequent hellos. */
+/* `raft recover` must learn at once that a leader is back. */
 static bool needs_each_hello(const struct node *n, const struct other *o)
 {
-    return one_may_lead(n, o) || (o->told_leaderless && n->consensus.was_led) || o->hello.level < LEVEL_MANY_NODES;
+    return one_may_lead(n, o) || (o->told_leaderless && n->consensus.was_led);
 }
 
 static void hello_in_turn(struct node *n)
@@ -146,7 +146,7 @@ static void hello_in_turn(struct node *n)
     plan_hello(n);
 }
 
-/* A build of level 1 says nothing of it, and a later one may say more than is known here. */
+/* A later release may say more than is known here. */
 static bool read_hello(struct wire_reader *r, struct hello *h)
 {
     h->stage = wire_get_u8(r);
@@ -167,10 +167,10 @@ static bool read_hello(struct wire_reader *r, struct hello *h)
     h->epoch = (uint32_t)epoch;
     h->last_term = wire_get_u64(r);
     h->last_index = wire_get_u64(r);
-    h->level = wire_left(r) ? wire_get_u32(r) : 1;
+    h->level = wire_get_u32(r);
     h->snapshot_room = wire_left(r) ? wire_get_u64(r) : 0;
     node_version_get(r, h);
-    if (!h->number && h->level >= LEVEL_MANY_NODES && wire_left(r))
+    if (!h->number && wire_left(r))
         h->number = wire_get_u16(r);
     return !r->failed && h->level && h->stage <= STAGE_STARTED && h->voter <= NODE_VOTERS_MAX &&
            h->number <= CLUSTER_NODES_MAX && trouble < TROUBLE_COUNT && epoch && epoch <= EPOCH_MAX;
@@ -188,8 +188,6 @@ static bool say_number(struct node *n, const struct other *o)
     const uint32_t own = node_number(n), count = own > NODES_MAX ? 3 : 2;
     const uint8_t bytes[3] = {CALLS_NUMBER, (uint8_t)own, (uint8_t)(own >> 8)};
     uint32_t number;
-    if (own > NODES_MAX && o->hello.level < LEVEL_MANY_NODES)
-        return false;
     return link_send(n->link, node_other_slot(n, o), o->session, LINK_CALLS, bytes, count, "", 0, &number) == E_OK;
 }
 
@@ -283,7 +281,6 @@ static void take_hello(struct node *n, struct other *o, struct wire_reader *r)
     o->heard = true;
     o->said = h.number ? h.number : o->said; /* an older hello may come after a newer word of the calls channel */
     tell_calls(n, o);
-    node_set_add(&n->links.calling, o->number); /* call_next() also learns the protocol that this hello names */
     n->genesis.genesis_due_ns = 0;
     node_members_heard(n, o);
     node_seen_check(n, o);
@@ -354,7 +351,10 @@ static void take_load(struct node *n, struct other *o, const struct link_event *
 static void take_control(struct node *n, struct other *o, const struct link_event *event)
 {
     struct wire_reader r = wire_reader(event->data, event->bytes);
-    switch (wire_get_u8(&r)) {
+    const uint32_t kind = wire_get_u8(&r);
+    if (o->hello.is_refused && kind != CONTROL_HELLO && kind != CONTROL_REBOOT && kind != CONTROL_POWER)
+        return;
+    switch (kind) {
     case CONTROL_RAFT:
         node_take_raft(n, o, event->data + 1, event->bytes - 1);
         break;

@@ -28,8 +28,8 @@ enum control {
                                    NODE_STATES times the index and hash of what the leader applied before it */
     CONTROL_OLDER = 11,         /* log id, index, term: the receiver's log, which surely came so far once */
     CONTROL_KEY = 12,           /* the key that takes the cluster key's place */
-    CONTROL_REBOOT = 13,        /* from protocol 3 on: an operator wants the receiver to reboot */
-    CONTROL_POWER = 14          /* from protocol 4 on: enum cluster_power */
+    CONTROL_REBOOT = 13,        /* an operator wants the receiver to reboot */
+    CONTROL_POWER = 14          /* enum cluster_power */
 };
 
 struct hello {
@@ -41,6 +41,7 @@ struct hello {
     bool led;                       /* it hears a leader, or is one */
     bool log_failing;               /* a flag, because release 0.2 rejects a hello with an unknown trouble */
     bool had_number;                /* `number` was given to it, and is not just hoped for */
+    bool is_refused;                /* by this node, for its release: no consensus is made with it */
     uint32_t level;                 /* of its build, see tables.h */
     uint64_t snapshot_room;         /* on its disk and in its memory; 0: any */
     uint64_t cluster_id[2], log_id[2];

@@ -114,12 +114,12 @@ static void own_end(const struct node *n, struct recover_member *m)
         m->last_term = 0;
 }
 
-/* Its disk is being read, or its newest word is old: nothing is known of its log yet. Who reads for longer than any
+/* Its disk is being read, its release is refused, or its newest word is old: nothing is known of its log yet. Who reads for longer than any
  * disk takes is not waited for. */
 static bool unsure_of(const struct node *n, const struct other *o)
 {
     bool starting = !o->hello.ready && o->hello.trouble == TROUBLE_NONE && n->now_ns - o->ready_ns < READING_NS;
-    return !o->heard || starting || n->now_ns - o->hello_ns > 5 * HELLO_NS * node_link_rounds(n);
+    return !o->heard || o->hello.is_refused || starting || n->now_ns - o->hello_ns > 5 * HELLO_NS * node_link_rounds(n);
 }
 
 static void hear(const struct node *n, const struct other *o, struct recover_member *m)

@@ -49,9 +49,11 @@ bool node_awaits_finalize(const struct node *n)
 
 /* ---- links ---- */
 
+/* A cluster that waits to be finalized takes no older image, and so tells its nodes to boot a newer one. */
 static struct hello_version own_version(const struct node *n)
 {
-    return (struct hello_version){n->levels.cluster, SHOAL_RELEASE, SHOAL_ABI_VERSION, n->config.image};
+    const uint32_t oldest = node_awaits_finalize(n) ? n->config.level : n->levels.cluster;
+    return (struct hello_version){oldest, SHOAL_RELEASE, SHOAL_ABI_VERSION, n->config.image};
 }
 
 void node_version_put(const struct node *n, struct wire_writer *w)
@@ -65,7 +67,7 @@ void node_version_put(const struct node *n, struct wire_writer *w)
 
 void node_version_get(struct wire_reader *r, struct hello *h)
 {
-    if (!wire_left(r)) {
+    if (!wire_left(r)) { /* release 0.1, which must be recognized to be refused */
         h->version = (struct hello_version){.oldest = h->level, .release = SHOAL_RELEASE_OF(0U, 1U), .abi = 1};
         return;
     }
@@ -75,26 +77,45 @@ void node_version_get(struct wire_reader *r, struct hello *h)
     h->version.image = wire_get_u32(r);
 }
 
+/* Releases share a cluster only from LEVEL_PREVIOUS_RELEASE on. Either node may lag behind the cluster's level, and a
+ * blank log knows none. */
+static bool is_off_the_upgrade_path(const struct node *n, const struct hello *h)
+{
+    if (n->config.level <= LEVEL_PREVIOUS_RELEASE || h->level >= n->config.level ||
+        larger(n->levels.cluster, h->version.oldest) >= LEVEL_PREVIOUS_RELEASE)
+        return false;
+    return h->stage == STAGE_STARTED || h->level < LEVEL_PREVIOUS_RELEASE;
+}
+
+static const char *why_unusable(const struct node *n, const struct hello *h)
+{
+    if (h->is_refused)
+        return NODE_EARLIER_RELEASE;
+    if (n->config.level < h->version.oldest)
+        return NODE_TOO_OLD;
+    return h->level < n->levels.cluster ? "a node's image is older than the cluster's format level: upgrade it" : NULL;
+}
+
 /* The link stays up, so that an operator can still reboot that node, and its log keeps its place among the voters. */
 void node_version_negotiate(struct node *n, const struct other *o, struct hello *h)
 {
-    bool peer_too_old = h->level < n->levels.cluster, self_too_old = n->config.level < h->version.oldest;
-    if (!peer_too_old && !self_too_old)
+    h->is_refused = is_off_the_upgrade_path(n, h);
+    const char *why = why_unusable(n, h);
+    if (!why)
         return;
     if (!o->heard || o->hello.trouble != TROUBLE_FAILED)
-        node_say_error(n, "cluster: ",
-                       self_too_old ? NODE_TOO_OLD
-                                    : "a node's image is older than the cluster's format level: upgrade it");
+        node_say_error(n, "cluster: ", why);
     h->ready = false;
     h->trouble = TROUBLE_FAILED;
 }
 
-uint32_t node_peer_protocol(struct node *n, uint32_t number)
+bool node_hears_earlier_release(const struct node *n)
 {
-    const struct other *o = node_other_by_number(n, number);
-    if (!o || !o->heard)
-        return NODE_LEVEL_OLDEST;
-    return o->hello.level < n->config.level ? o->hello.level : n->config.level;
+    for (const struct other *o = n->others; o < n->others + n->others_end; o++) {
+        if (o->hello.is_refused && o->hello.stage == STAGE_STARTED)
+            return true;
+    }
+    return false;
 }
 
 /* ---- the operator's view ---- */
@@ -172,8 +193,6 @@ err_t node_reboot(struct node *n, uint32_t number)
         n->reboot_wanted = true;
         return E_OK;
     }
-    if (o && node_peer_protocol(n, number) < 3)
-        return E_NOT_SUPPORTED;
     return o && node_send_control(n, o, CONTROL_REBOOT, "", 0) ? E_OK : E_NOT_DELIVERED;
 }
 
@@ -185,8 +204,6 @@ bool node_reboot_wanted(const struct node *n)
 err_t node_power(struct node *n, uint32_t number, enum cluster_power how)
 {
     const struct other *o = node_other_by_number(n, number);
-    if (o && node_peer_protocol(n, number) < 4)
-        return E_NOT_SUPPORTED;
     return o && node_send_control(n, o, CONTROL_POWER, &(uint8_t){(uint8_t)how}, 1) ? E_OK : E_NOT_DELIVERED;
 }
 

@@ -13,6 +13,7 @@
 
 #define NODE_TOO_OLD      "the cluster's format level is newer than this image supports: boot a newer image"
 #define NODE_DISK_TOO_NEW "a newer version of Shoal wrote the log disk, which is left untouched: boot a newer image"
+#define NODE_EARLIER_RELEASE "refused a node of an earlier release: the cluster is below format level 9; see `status`"
 
 /* As recorded on the superblock. */
 struct node_levels {
@@ -39,4 +40,5 @@ void node_version_put(const struct node *n, struct wire_writer *w);
 void node_version_get(struct wire_reader *r, struct hello *h);
 /* Marks the sender of a new hello as unusable if it shares no protocol version with this node. */
 void node_version_negotiate(struct node *n, const struct other *o, struct hello *h);
+bool node_hears_earlier_release(const struct node *n); /* a refused node that has a log of this cluster */
 void node_take_power(struct node *n, const struct other *o, struct wire_reader *r);

@@ -152,6 +152,12 @@ static enum trouble trouble_of(struct node *n, const struct cluster_node *row)
     return o && o->heard ? o->hello.trouble : TROUBLE_NONE;
 }
 
+static bool runs_older_image(struct node *n, const struct cluster_node *row)
+{
+    const struct other *o = other_with(n, row->node_id);
+    return o && o->heard && (o->hello.is_refused || o->hello.level < n->levels.cluster);
+}
+
 static bool log_fails_at(struct node *n, const struct cluster_node *row)
 {
     const struct other *o = other_with(n, row->node_id);
@@ -211,6 +217,10 @@ static void put_note(struct node *n, struct cluster_node *row)
     row->log_failing = log_fails_at(n, row) || is_log_failure(trouble);
     if (node_superseded(n) && same_id(row->node_id, n->config.node_id)) {
         add_note(&t, "out of service: older epoch; run `raft wipe`");
+        return;
+    }
+    if (runs_older_image(n, row)) {
+        add_note(&t, "refused: its image is too old; boot this release there");
         return;
     }
     if (log_fails_at(n, row)) {

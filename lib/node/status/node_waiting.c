@@ -172,6 +172,9 @@ enum cluster_reason node_waiting(struct node *n, struct text *t)
         return because(t, node_superseded(n) ? CLUSTER_REASON_SUPERSEDED : stopped_by(n->trouble), n->problem);
     if (state != CLUSTER_MEMBER && node_put_key_missing(n, t))
         return CLUSTER_REASON_KEY_MISSING;
+    if (!n->consensus.was_led && node_hears_earlier_release(n))
+        return because(t, CLUSTER_REASON_EARLIER_RELEASE,
+                       "the other nodes to run this release: it cannot join older ones below format level 9");
     if (n->recovery.adopting)
         return because(t, CLUSTER_REASON_RECOVERING, "the recovered state to be written");
     if (state == CLUSTER_LOG)

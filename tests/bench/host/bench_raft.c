@@ -72,7 +72,7 @@ static bool work(struct raft *r)
         struct packet *p = &packets[packet_count++];
         p->to = (uint32_t)u.messages[i].to.node - 1;
         err_t err =
-            raft_wire_encode_as(RAFT_WIRE_VERSION, r, &u.messages[i], NULL, p->data, sizeof(p->data), &p->bytes);
+            raft_wire_encode(r, &u.messages[i], NULL, p->data, sizeof(p->data), &p->bytes);
         ASSERT(err == E_OK);
     }
     if (u.apply.first != 0)

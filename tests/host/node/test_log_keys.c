@@ -153,13 +153,13 @@ static void test_nobody_speaks_for_another_log(void)
                              .term = term + 7,
                              .index = 1000000,
                              .log_term = term + 6};
-    CHECK_EQUAL(raft_wire_encode_as(RAFT_WIRE_VERSION, liar->raft, &m, NULL, bytes, sizeof(bytes), &count), E_OK);
+    CHECK_EQUAL(raft_wire_encode(liar->raft, &m, NULL, bytes, sizeof(bytes), &count), E_OK);
     const struct other *o = node_other_by_raft(liar, node(target)->config.node_id[0]);
     CHECK(o && node_send_control(liar, o, CONTROL_RAFT, bytes, count));
     lab_run(2000);
     CHECK(lab_status(target).term == term && lab_leader() == leader);
     m.from = raft_id_of(liar->config.node_id, liar->log_id); /* and in its own it is heard: terms are believed */
-    CHECK_EQUAL(raft_wire_encode_as(RAFT_WIRE_VERSION, liar->raft, &m, NULL, bytes, sizeof(bytes), &count), E_OK);
+    CHECK_EQUAL(raft_wire_encode(liar->raft, &m, NULL, bytes, sizeof(bytes), &count), E_OK);
     CHECK(node_send_control(liar, o, CONTROL_RAFT, bytes, count));
     lab_run(2000);
     CHECK(lab_status(target).term > term);

@@ -164,7 +164,7 @@ static void post(struct cluster *c, struct unit *u, const struct raft_message *m
     static uint8_t buffer[RAFT_WIRE_HEADER_MAX + 128 * 1024];
     size_t bytes;
     const uint8_t *chunk = m->type == RAFT_MSG_SNAPSHOT ? u->snapshot.digest + m->offset : NULL; /* state: 8 bytes */
-    CHECK_EQUAL(raft_wire_encode_as(RAFT_WIRE_VERSION, u->r, m, chunk, buffer, sizeof(buffer), &bytes), E_OK);
+    CHECK_EQUAL(raft_wire_encode(u->r, m, chunk, buffer, sizeof(buffer), &bytes), E_OK);
     c->messages++;
     u->chunks_sent += m->type == RAFT_MSG_SNAPSHOT;
     uint32_t to = (uint32_t)m->to.node;

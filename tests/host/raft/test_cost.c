@@ -82,7 +82,7 @@ static void carry(uint32_t at, const struct raft_message *m)
     struct raft_entry entry;
     struct raft_wire_cursor cursor = {0, 0};
     size_t bytes;
-    CHECK_EQUAL(raft_wire_encode_as(RAFT_WIRE_VERSION, &nodes[at].r, m, NULL, wire, sizeof(wire), &bytes), E_OK);
+    CHECK_EQUAL(raft_wire_encode(&nodes[at].r, m, NULL, wire, sizeof(wire), &bytes), E_OK);
     CHECK_EQUAL(raft_wire_decode(wire, bytes, &decoded, &snapshot, NULL), E_OK);
     if (m->type == RAFT_MSG_APPEND && m->entry_count > 0) {
         bytes_sent += bytes;

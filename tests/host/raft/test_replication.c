@@ -144,7 +144,7 @@ static void test_follower_acknowledges_after_its_flush(void)
 static struct raft_message append_of(struct cluster *c, uint32_t from, uint32_t to, uint64_t term, uint64_t index,
                                      uint64_t log_term, uint64_t entry_term, uint8_t *buffer)
 {
-    /* one entry of one byte, as raft_wire_encode_as() writes it */
+    /* one entry of one byte, as raft_wire_encode() writes it */
     buffer[0] = (uint8_t)entry_term;
     buffer[1] = 1 << 2 | RAFT_ENTRY_DATA;
     buffer[2] = (uint8_t)('a' + entry_term);

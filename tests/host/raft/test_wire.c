@@ -51,28 +51,6 @@ static struct raft_message full_message(uint32_t type, const struct raft_snapsho
     return m;
 }
 
-/* For a receiver that knows no more than the first version. */
-static void test_the_first_version(void)
-{
-    struct cluster *c = one_with_entries();
-    const uint32_t types[] = {RAFT_MSG_PREVOTE, RAFT_MSG_VOTE, RAFT_MSG_PREVOTE_REPLY, RAFT_MSG_VOTE_REPLY};
-    for (uint32_t i = 0; i < sizeof(types) / sizeof(types[0]); i++) {
-        struct raft_message m = full_message(types[i], NULL), back;
-        struct raft_snapshot snapshot;
-        uint8_t bytes[512];
-        size_t count;
-        CHECK_EQUAL(raft_wire_encode_as(RAFT_WIRE_OLDEST, c->units[1]->r, &m, NULL, bytes, sizeof(bytes), &count),
-                    E_OK);
-        CHECK_EQUAL(bytes[0], RAFT_WIRE_OLDEST);
-        CHECK_EQUAL(raft_wire_decode(bytes, count, &back, &snapshot, NULL), E_OK);
-        CHECK(back.type == m.type && back.term == m.term && back.index == m.index && back.log_term == m.log_term);
-        CHECK(back.commit == 0 && back.commit_term == 0);
-        bytes[0] = RAFT_WIRE_VERSION; /* the numbers that a later one has are missing */
-        CHECK_EQUAL(raft_wire_decode(bytes, count, &back, &snapshot, NULL), E_BAD_MESSAGE);
-    }
-    cluster_free(c);
-}
-
 static struct raft_snapshot label(void)
 {
     struct raft_id voters[3] = {{3, 30}, {1, 10}, {2, 20}};
@@ -88,7 +66,7 @@ static struct raft_snapshot label(void)
 static size_t encode(struct cluster *c, const struct raft_message *m, uint8_t *to, size_t room)
 {
     size_t bytes;
-    CHECK_EQUAL(raft_wire_encode_as(RAFT_WIRE_VERSION, c->units[1]->r, m,
+    CHECK_EQUAL(raft_wire_encode(c->units[1]->r, m,
                                     m->type == RAFT_MSG_SNAPSHOT ? "chunks" : NULL, to, room, &bytes),
                 E_OK);
     return bytes;
@@ -136,7 +114,7 @@ static void test_round_trip(void)
             size_t ignored;
             CHECK_EQUAL(raft_wire_decode(bytes, cut, &back, &s_back, &why), E_BAD_MESSAGE);
             CHECK(why != NULL);
-            CHECK_EQUAL(raft_wire_encode_as(RAFT_WIRE_VERSION, c->units[1]->r, &m,
+            CHECK_EQUAL(raft_wire_encode(c->units[1]->r, &m,
                                             type == RAFT_MSG_SNAPSHOT ? "chunks" : NULL, bytes + 2048, cut, &ignored),
                         E_FULL);
         }
@@ -279,7 +257,6 @@ static void test_nonsense_from_a_member(void)
 
 int main(void)
 {
-    RUN(test_the_first_version);
     RUN(test_round_trip);
     RUN(test_entries_come_back);
     RUN(test_what_is_wrong_is_named);

@@ -180,12 +180,12 @@ static uint32_t count_calls(uint32_t *last_out)
 }
 
 /* One caller gets half of the capacity and then waits; another caller is not held up. */
-static void check_sharing(uint32_t protocol, uint32_t share)
+static void test_callers_share_the_capacity(void)
 {
+    const uint32_t share = 8192;
     static struct call calls[9000];
     uint32_t last = 0, other = 0;
     session();
-    remote_session_protocol(PEER, protocol);
     struct handle_ref target = stand_in(5);
     for (uint32_t i = 0; i < share + 10; i++) {
         call_init(&calls[i], &owner, NULL);
@@ -207,21 +207,12 @@ static void check_sharing(uint32_t protocol, uint32_t share)
     free(newcomer);
 }
 
-static void test_callers_share_the_capacity(void)
-{
-    check_sharing(2, 16);
-    check_sharing(3, 8192);
-}
-
 static void test_an_interrupt_loses_no_answer(void)
 {
     session();
     struct handle_ref target = stand_in(5);
     struct call *c = begin_call(&target);
     uint32_t number = peer_hears().call;
-    CHECK(!call_try_interrupt(c));
-    CHECK_EQUAL(peer_hears().kind, 0); /* an older peer does not know the message */
-    remote_session_protocol(PEER, 3);
     CHECK(!call_try_interrupt(c));
     CHECK_EQUAL(peer_hears().kind, REMOTE_INTERRUPT);
     CHECK(peer_says(&(struct remote_message){.kind = REMOTE_ANSWER, .call = number}));

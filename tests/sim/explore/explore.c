@@ -225,7 +225,7 @@ static void send(uint32_t node, const struct raft_message *m)
     }
     struct letter *letter = &now.under_way[now.letters];
     memset(letter, 0, sizeof(*letter));
-    if (raft_wire_encode_as(RAFT_WIRE_VERSION, &now.r[node], m, NULL, letter->data, MESSAGE_BYTES, &bytes) != E_OK) {
+    if (raft_wire_encode(&now.r[node], m, NULL, letter->data, MESSAGE_BYTES, &bytes) != E_OK) {
         now.turned_back = true;
         return;
     }

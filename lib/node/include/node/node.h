@@ -139,16 +139,14 @@ uint32_t node_highest_known(const struct node *n); /* no higher number has a row
 bool node_row(struct node *n, uint32_t number, struct cluster_node *row_out);
 
 /* ---- versions: node_version.c ---- */
-/* The protocol version negotiated with node `number`; the oldest supported one until its hello has arrived. */
-uint32_t node_peer_protocol(struct node *n, uint32_t number);
 bool node_version_row(struct node *n, uint32_t number, struct cluster_version *row_out); /* false: no such node */
 /* Asks the leader to raise the cluster to this image's level. The request may be lost: repeat it until tables_level()
  * has risen. E_BUSY: a member is unreachable or runs an older image. E_NOT_DELIVERED: there is no leader. */
 err_t node_finalize(struct node *n);
-/* Asks a node, possibly this one, to reboot. E_NOT_SUPPORTED: its image is too old. E_NOT_DELIVERED: no link. */
+/* Asks a node, possibly this one, to reboot. E_NOT_DELIVERED: no link. */
 err_t node_reboot(struct node *n, uint32_t number);
 bool node_reboot_wanted(const struct node *n);
-/* Asks another node to stop its work and end. E_NOT_SUPPORTED: its image is too old. E_NOT_DELIVERED: no link. */
+/* Asks another node to stop its work and end. E_NOT_DELIVERED: no link. */
 err_t node_power(struct node *n, uint32_t number, enum cluster_power how);
 enum cluster_power node_power_wanted(const struct node *n); /* by another node; 0: none has asked */
 

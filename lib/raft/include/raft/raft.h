@@ -6,7 +6,7 @@
  *     raft_tick(r, now);                     always first: all other events are taken to happen at that time
  *     raft_receive / raft_propose / raft_persisted / raft_applied / ...     any number of events
  *     raft_update(r, &update);               what is to be done now; good until the next event
- *       - encode and send update.messages (raft_wire_encode_as). They may leave at once, also before update.persist is
+ *       - encode and send update.messages (raft_wire_encode). They may leave at once, also before update.persist is
  *         done: what depends on durability is held back inside until raft_persisted().
  *       - hand update.persist to the log. Any number of these may be under way; they must become durable in order.
  *       - take the snapshot that update.snapshot_wanted asks for (raft_snapshot_label), before applying more.

@@ -7,6 +7,7 @@
 #include <abi/roles.h>
 #include <abi/system_keys.h>
 #include <base/try.h>
+#include <control/cluster.h>
 #include <errno.h>
 #include <idl/cluster.h>
 #include <mounts/record.h>

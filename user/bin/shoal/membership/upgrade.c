@@ -36,12 +36,12 @@ static int reboot_node(const struct rollout *u, uint32_t node, uint64_t *rejoin_
         return fail("%s", control()->error);
     *rejoin_deadline_out = shoal_in_ms(u->wait_s * 1000);
     const err_t err = cluster_reboot(shoal_cluster(), SHOAL_NEVER, node);
-    if (!err || err == E_NOT_SUPPORTED)
-        printf("node %u: %s\n", node, err ? "release 0.1 cannot be rebooted remotely; reboot it now" : "rebooting");
+    if (!err)
+        printf("node %u: rebooting\n", node);
     fflush(stdout);
     if (err || node != u->self) /* otherwise this program must end before its node does */
         control_power_end(control(), &request, !err);
-    return err && err != E_NOT_SUPPORTED ? fail("node %u: cannot reboot it: %s", node, words_for(err)) : 0;
+    return err ? fail("node %u: cannot reboot it: %s", node, words_for(err)) : 0;
 }
 
 /* Returns 1 if there are any. */
