@@ -28,7 +28,7 @@ KERNEL_COLD := kernel/init/% kernel/debug/% kernel/object/first_process kernel/o
   $(addprefix kernel/arch/x86_64/,boot/% devices/% cpu/features cpu/flaws cpu/machine_check interrupts/ioapic interrupts/remap \
     cpu/topology time/calibrate time/rtc) \
   $(addprefix kernel/cluster/,mount_config service/released \
-    $(addprefix service/service_,authority backup job_relay key members power recover status upgrade)) \
+    $(addprefix service/service_,authority backup key members power recover status upgrade)) \
   $(addprefix lib/base/,acpi bundle config font format memory_ranges numa symtab) \
   $(addprefix lib/node/,membership/% status/% link/node_key link/node_log_key storage/node_backup) \
   $(addprefix lib/tables/src/,cluster_key jobs levels load node_names settings) \

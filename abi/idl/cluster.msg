@@ -82,37 +82,6 @@ op node_offer 13 "Offer an endpoint of this node for node_service"
   in  handle endpoint
   fail E_NO_RIGHT
 
-op job_submit 14 "Submit a job to the scheduler: a command line and how many tasks; they are not retried. It may ask of this service what the handle permits"
-  in  u32 count
-  in  string command[1023]
-  out u64 job
-  fail E_FULL, E_NO_RIGHT
-
-op job_list 15 "struct cluster_job rows, by job and instance, from that one on; none: there are no more. One that stays is never left out"
-  in  u64 job
-  in  u32 instance
-  out bytes rows[3900]
-
-op job_next 16 "For process servers: the next placement for this node that has not been carried out, with the handle to this service that it is to get; waits"
-  out u64 job
-  out u32 instance
-  out u64 fence
-  out string command[1023]
-  out handle cluster
-
-op job_report 17 "For process servers: a placement that was given to it started (state 2) or ended (state 3) with cause and code"
-  in  u64 job
-  in  u32 instance
-  in  u32 state
-  in  u32 cause
-  in  u32 code
-  in  u64 process_id
-  fail E_NOT_FOUND
-
-op job_kill 18 "Ask that a job's processes end: what has not begun ends at once, what runs when its process server reports so"
-  in  u64 job
-  fail E_NOT_FOUND
-
 op raft 19 "Text for people: role, term, log, peers, what is durable"
   out bytes text[3800]
 
@@ -218,11 +187,6 @@ op members 23 "Change what a node is in the cluster: enum cluster_members of abi
   out string words[159]
   fail E_NOT_DELIVERED, E_FULL, E_NO_RIGHT, E_INVALID
 
-op job_stop_next 66 "For process servers: the next instance of this node whose process is to end, because its job was killed or its row has ended with the node's lease; waits"
-  out u64 job
-  out u32 instance
-  out u64 fence
-
 op jobs_server 100 "The job server (abi/idl/jobs.msg) of a node; 0: of this one. The server checks its callers' permissions"
   in  u32 node
   out handle endpoint
@@ -239,23 +203,18 @@ op records 102 "Keys with a prefix, after `after`, with their values: each u16 k
   out bytes rows[3900]
   fail E_NO_RIGHT
 
-op job_table 103 "As job_list, without the scheduler's jobs: only those that job_submit created on nodes of releases 0.1 and 0.2"
-  in  u64 job
-  in  u32 instance
-  out bytes rows[3900]
-
-op job_relay 104 "For the job server: answer the job_submit, job_list or job_kill with this token (0: none), and wait for the next, which comes with its caller's permissions. `number` is its count or instance"
-  in  u64 token
-  in  u32 result
-  in  u64 submitted
-  in  bytes rows[3900]
-  out u64 next
-  out u32 op
-  out u32 classes
+op old_job_next 105 "For the job server: the first job above `after` that still has waiting instances in the job table of releases 0.1 and 0.2, with their number and its submitter's permissions"
+  in  u64 after
   out u64 job
-  out u32 number
+  out u32 waiting
+  out u32 classes
   out string prefix[63]
   out string command[1023]
+  fail E_NOT_FOUND, E_NO_RIGHT
+
+op old_job_end 106 "For the job server: end the waiting instances of such a job"
+  in  u64 job
+  fail E_NOT_FOUND, E_NO_RIGHT
 
 op versions 110 "struct cluster_version rows of abi/version.h, and the cluster's committed format level; served here. It shows no node above NODES_MAX"
   out u32 level

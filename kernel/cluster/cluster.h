@@ -113,7 +113,6 @@ struct request {
     uint64_t serial;                 /* of the calling process */
     struct tables_position position; /* WATCH_NEXT: nothing before it is of interest */
     uint32_t state;                  /* WAIT_STATE */
-    bool fetched;                    /* JOB_SUBMIT, JOB_LIST, JOB_KILL: by the job server */
     bool offers;                     /* KEY: a key, with its proposal */
     struct msg in;                   /* the message as it came; handles are indices + 1 into refs */
     handle_t in_handles[IPC_HANDLES_MAX];
@@ -223,13 +222,12 @@ struct request *cluster_request(uint64_t token);
 void cluster_begin(struct request *r);                                      /* a new request */
 void cluster_finish(struct request *r, const struct tables_result *result); /* its proposal was applied */
 void cluster_read(struct request *r);                                       /* its read may be done */
-void cluster_recheck(struct request *r);                                    /* WAIT_STATE, JOB_NEXT */
+void cluster_recheck(struct request *r);                                    /* WAIT_STATE */
 void cluster_cancel(struct request *r);                                     /* the caller gave up */
 
 /* owners.c: processes, and the locks that handles hold */
 void cluster_free(void *block, size_t bytes); /* kfree() from the thread */
 err_t cluster_own(struct call *c);            /* the caller's process has something from now on. Kernel lock held */
-bool cluster_owner_lives(uint64_t serial);    /* one that cluster_own() was called for. Kernel lock held */
 void cluster_owners_run(void);
 bool cluster_process_ending(uint64_t serial); /* its end is proposed, or will be. Kernel lock held */
 /* Room for a lock or session, which nothing may refuse once it is granted, and to let go of it. */

@@ -51,7 +51,6 @@ static void try_reading(const char *name)
     tell("get", cluster_get(cluster, soon(), name, &revision, bytes, sizeof bytes, &n));
     tell("list", cluster_list(cluster, soon(), name, "", bytes, sizeof bytes, &n));
     tell("lock_list", cluster_lock_list(cluster, soon(), "", NULL, bytes, sizeof bytes, &n));
-    tell("job_list", cluster_job_list(cluster, soon(), 0, 0, bytes, sizeof bytes, &n));
 }
 
 static void try_writing(const char *name)
@@ -70,18 +69,13 @@ static void try_writing(const char *name)
 
 static void try_the_rest(void)
 {
-    uint64_t job = 0, fence;
     uint32_t instance, length;
-    static char command[CLUSTER_JOB_NEXT_COMMAND_MAX + 1];
     handle_t handle;
     tell("node_service", cluster_node_service(cluster, soon(), 1, "process", &handle));
-    tell("job_submit", cluster_job_submit(cluster, soon(), 1, "true", &job));
-    tell("job_kill", cluster_job_kill(cluster, soon(), UINT64_MAX));
     tell("node_offer", cluster_node_offer(cluster, soon(), "fake", endpoint));
-    tell("job_next", cluster_job_next(cluster, os_deadline_ms(1000), &job, &instance, &fence, command, &handle));
-    tell("job_stop_next", cluster_job_stop_next(cluster, os_deadline_ms(1000), &job, &instance, &fence));
+    tell("old_job_next", cluster_old_job_next(cluster, soon(), 0, NULL, NULL, NULL, NULL, NULL));
+    tell("old_job_end", cluster_old_job_end(cluster, soon(), 1));
     tell("key", cluster_key(cluster, soon(), CLUSTER_KEY_LOOK, NULL, 0, &instance, bytes, sizeof bytes, &length));
-    tell("job_report", cluster_job_report(cluster, soon(), 1, 0, 3, 1, 0, 0));
 }
 
 static int widen(void)

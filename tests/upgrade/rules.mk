@@ -1,13 +1,12 @@
-# make test-upgrade: builds each release from Git, and upgrades a cluster of it (test_release.py).
-RELEASES := 0.1 0.2 0.3 0.4 0.5 0.6 0.7 0.8
-RELEASE_COMMIT_0.1 := 51179c4
+# make test-upgrade: builds the previous release from Git, and upgrades a cluster of it (test_release.py).
+PREVIOUS_RELEASE := 0.8
+RELEASE_COMMIT_0.8 := c7f23c96
+
+# Only benchmarks build these, to compare with them.
 RELEASE_COMMIT_0.2 := aaf531ed
-RELEASE_COMMIT_0.3 := 0e1898dd
 RELEASE_COMMIT_0.4 := b16e23b2
 RELEASE_COMMIT_0.5 := 3d27df02
-RELEASE_COMMIT_0.6 := 97e32aef
 RELEASE_COMMIT_0.7 := 6a327e44
-RELEASE_COMMIT_0.8 := c7f23c96
 
 # The releases before 0.8 were written for Debian's own compilers.
 MAKE_RELEASE = $(if $(filter-out 0.8,$*),PATH=/usr/sbin:/usr/bin:/sbin:/bin) tools/build/build.sh $(MAKE)
@@ -25,6 +24,6 @@ $(BUILD)/release-%/build/BOOTX64.EFI: $(BUILD)/release-%.stamp
 	@+$(MAKE_RELEASE) -C $(basename $<) build/BOOTX64.EFI
 
 .PHONY: test-upgrade
-test-upgrade: setup-test $(RELEASES:%=$(BUILD)/release-%.stamp) $(RELEASES:%=$(BUILD)/release-%/build/BOOTX64.EFI)
+test-upgrade: setup-test $(addprefix $(BUILD)/release-$(PREVIOUS_RELEASE),.stamp /build/BOOTX64.EFI)
 	@tools/build/build.sh $(MAKE) system-needs
-	@TEST_SOURCE=$(SOURCE_HASH) exec $(TESTRUN) run $(RESUME) --limit 3600 upgrade $(RELEASES:%=pytest:tests/upgrade,-k,%)
+	@TEST_SOURCE=$(SOURCE_HASH) exec $(TESTRUN) run $(RESUME) --limit 3600 upgrade pytest:tests/upgrade

@@ -54,9 +54,8 @@ def check_writers_of_one_file(sh, folder):
         assert sorted(sh(f"cat {folder}/log", node).splitlines()) == sorted(f"{n} {i}" for n in NODES for i in range(RECORDS))
 
 
-@pytest.mark.parametrize("version", ["0.6", "0.7", "0.8"])
-def test_each_stage_keeps_the_identity_and_close_to_open_consistency(version, tmp_path):
-    with released(version, conf=[(0, "link_cipher = aes")],
+def test_each_stage_keeps_the_identity_and_close_to_open_consistency(tmp_path):
+    with released(conf=[(0, "link_cipher = aes")],
                   node_settings={str(node): {"extra": ["-cpu", "max"]} for node in NODES}) as sh:
         visitor, authority, token = Visitor(sh.cluster, tmp_path), sh("access certificate"), sh.cluster.token()
         sh(f"put colour blue; echo '{visitor.public.decode().strip()}' | access add-key visitor --role admin")

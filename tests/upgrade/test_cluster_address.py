@@ -17,9 +17,8 @@ from shoalbench.neighbour import Neighbour  # noqa: E402
 ADDRESS = "10.0.0.100"
 
 
-@pytest.mark.parametrize("version", ["0.6", "0.7", "0.8"])
-def test_the_new_node_holds_the_address_and_the_old_authority_certifies_it(version):
-    with released(version) as shell:
+def test_the_new_node_holds_the_address_and_the_old_authority_certifies_it():
+    with released() as shell:
         cluster = shell.cluster
         context = ssl.create_default_context(cadata=shell("access certificate"))
         new = cluster.add(conf=[f"cluster_address = {ADDRESS}"])

@@ -87,11 +87,10 @@ class Writer:
                 running.result()
 
 
-@pytest.mark.parametrize("version", ["0.6", "0.7", "0.8"])
-def test_nothing_is_lost(version, tmp_path):
+def test_nothing_is_lost(tmp_path):
     machines = {str(node): {"extra": [word for name, size in DISKS.items() for word in attach(tmp_path, f"{name}{node}", size)]}
                 for node in NODES}
-    with released(version, node_settings=machines, disk_size=64 << 20, logs=str(TOP / "build/test/upgrade/consoles-full")) as sh:
+    with released(node_settings=machines, disk_size=64 << 20, logs=str(TOP / "build/test/upgrade/consoles-full")) as sh:
         def check(node):
             wait_healthy(sh)
             assert digests(sh("md5sum /data/bulk/* /data/recent/*", node)) == files

@@ -57,10 +57,9 @@ def appending(sh, nodes, file):
             (node, number) for node in nodes for number in range(writers[node].result())]
 
 
-@pytest.mark.parametrize("version", ["0.7", "0.8"])
-def test_an_mpi_job_and_shared_writes_outlast_the_upgrade_of_another_node(version, tmp_path):
+def test_an_mpi_job_and_shared_writes_outlast_the_upgrade_of_another_node(tmp_path):
     """The job runs on two old nodes, then on an old and a new one, and then on two new ones until after the finalization."""
-    with released(version, mem=512) as sh:
+    with released(mem=512) as sh:
         install(sh, tmp_path)
         for node in NODES:
             others = [other for other in NODES if other != node]

@@ -1,4 +1,4 @@
-"""A cluster of each release is upgraded node by node under writes to keys and /data, rolled back, upgraded again and
+"""A cluster of the previous release is upgraded node by node under writes to keys and /data, rolled back, upgraded again and
 finalized. Programs that were built with that release's SDK run on it. Run by `make test-upgrade`."""
 import contextlib
 import hashlib
@@ -17,9 +17,9 @@ TOP = pathlib.Path(__file__).resolve().parents[2]
 sys.path[:0] = [str(TOP / "tools"), str(TOP / "tests/system/support")]
 
 from limits import HANG_S  # noqa: E402
+from mixed_cluster import RELEASE, RELEASE_BUILD, RELEASE_LEVEL  # noqa: E402
 from shoalcluster.client import Cluster  # noqa: E402
 
-LEVELS = {"0.1": 2, "0.2": 3, "0.3": 4, "0.4": 5, "0.5": 6, "0.6": 7, "0.7": 8, "0.8": 9}
 NODES = (1, 2, 3)
 EXAMPLES = ("keys", "lock", "txn", "session", "watch", "election", "nodes")
 
@@ -30,15 +30,10 @@ def say(cluster, node, command, status=0):
     return result.text
 
 
-@pytest.fixture(params=LEVELS)
-def version(request):
-    return request.param
-
-
 @pytest.fixture
-def images(version, tmp_path):
+def images(tmp_path):
     """The released build, and this one with the release's examples as /bin/old-NAME."""
-    release, build, files = TOP / f"build/release-{version}/build", TOP / "build", []
+    release, build, files = RELEASE_BUILD, TOP / "build", []
     for name in EXAMPLES:
         subprocess.run([release / "sdk/bin/shoal-cc", "-s", release / f"sdk/examples/{name}.c", "-o", tmp_path / name],
                        check=True)
@@ -60,14 +55,12 @@ def lines(number):
 class Rollout:
     """A cluster whose nodes boot from a link that can be pointed at either image."""
 
-    def __init__(self, folder, images, version):
+    def __init__(self, folder, images):
         self.images, self.link = images, pathlib.Path(folder, "boot")
         self.link.symlink_to(images["old"])
         self.cluster = Cluster.up(folder=f"{folder}/c", attached=True, accel="tcg", build=str(self.link),
-                                  mem=192, logs=str(TOP / f"build/test/upgrade/consoles-{version}"))
+                                  mem=192, logs=str(TOP / "build/test/upgrade/consoles"))
         self.acknowledged, self.files, self.numbers = set(), set(), itertools.count()
-        self.old_has_data = version != "0.1"
-        self.with_data = set(NODES if self.old_has_data else ())
 
     def wait(self, nodes):
         for node in nodes:
@@ -77,14 +70,13 @@ class Rollout:
     def boot(self, node, image):
         self.link.unlink()
         self.link.symlink_to(self.images[image])
-        (self.with_data.add if image == "new" or self.old_has_data else self.with_data.discard)(node)
         self.cluster.restart(node)
 
     def write_until(self, node, stop):
         while not stop.wait(0.05):
             number = next(self.numbers)
             key = f"w/{number}"
-            if node in self.with_data and self.cluster.exec(node, f"seq {lines(number)} > /data/w{number}", HANG_S).status == 0:
+            if self.cluster.exec(node, f"seq {lines(number)} > /data/w{number}", HANG_S).status == 0:
                 self.files.add(number)
             if self.cluster.exec(node, f"put {key} 1", limit=HANG_S).status == 0:
                 self.acknowledged.add(key)
@@ -97,8 +89,7 @@ class Rollout:
         try:
             yield
             self.cluster.wait_until(lambda: len(self.acknowledged) > before[0], "a put succeeds", HANG_S)
-            if node in self.with_data:
-                self.cluster.wait_until(lambda: len(self.files) > before[1], "a file is written", HANG_S)
+            self.cluster.wait_until(lambda: len(self.files) > before[1], "a file is written", HANG_S)
         finally:
             stop.set()
             writer.join()
@@ -113,9 +104,8 @@ class Rollout:
         self.wait(NODES)
         for node in NODES:
             assert self.acknowledged <= set(say(self.cluster, node, "keys w/").split())
-        if self.with_data == set(NODES):
-            self.wait_healthy()
-        for node in self.with_data if self.files else ():
+        self.wait_healthy()
+        for node in NODES if self.files else ():
             self.check_files(node)
 
     def wait_healthy(self):
@@ -130,9 +120,6 @@ class Rollout:
             assert found[f"/data/w{number}"] == hashlib.md5(text.encode()).hexdigest()
 
     def restart_all(self):
-        if not self.old_has_data:  # the log fills a disk of release 0.1, so /data is in memory, and must say so
-            assert "in memory" in say(self.cluster, 1, "df /data")
-            self.files.clear()
         for node in NODES:
             self.cluster.kill(node)
         for node in NODES:
@@ -141,39 +128,33 @@ class Rollout:
 
 
 @pytest.fixture
-def rollout(images, version):
+def rollout(images):
     with tempfile.TemporaryDirectory(prefix="shoal-u") as folder:
-        started = Rollout(folder, images, version)
+        started = Rollout(folder, images)
         started.wait(NODES)
         yield started
         started.cluster.down()
 
 
-def run_old_programs(cluster, with_data):
+def run_old_programs(cluster):
     for name in EXAMPLES:
         say(cluster, 2, f"old-{name}")
     assert say(cluster, 2, "/old/sh -c '/old/lua -e \"print(6 * 7)\" > /tmp/x; cat /tmp/x; cat /tmp/x | /old/wc'").split() == [
         "42", "1", "1", "3"]
-    if with_data:
-        assert say(cluster, 3, "/old/sh -c 'echo old program > /data/old'; cat /data/old") == "old program\n"
+    assert say(cluster, 3, "/old/sh -c 'echo old program > /data/old'; cat /data/old") == "old program\n"
 
 
-def test_upgrade_rollback_and_finalize(rollout, version):
+def test_upgrade_rollback_and_finalize(rollout):
     cluster = rollout.cluster
     rollout.replace(1, "new")
     newest = json.loads(say(cluster, 1, "upgrade status --json"))["nodes"][0]["level"]
-    if newest > LEVELS[version]:
-        assert f"supports only format level {LEVELS[version]}" in say(cluster, 1, "upgrade finalize", status=1)
+    assert f"supports only format level {RELEASE_LEVEL}" in say(cluster, 1, "upgrade finalize", status=1)
     assert say(cluster, 1, "on 2 echo old") + say(cluster, 2, "on 1 echo new") == "old\nnew\n"
     since = cluster.type(1, "upgrade 2\n")
-    if version == "0.1":  # it cannot be rebooted remotely
-        cluster.expect(1, "reboot it now", since, HANG_S)
-        rollout.replace(2, "new")
     with rollout.writes(3):
         cluster.expect(1, r"node 2: runs [\d.]+\+", since, HANG_S)
-    if version != "0.1":  # the runner loads an image only at power-on
-        rollout.replace(2, "new")
-    assert re.search(rf"{version}\S* on node 3", say(cluster, 1, "nodes"))
+    rollout.replace(2, "new")  # the runner loads an image only at power-on
+    assert re.search(rf"{RELEASE}\S* on node 3", say(cluster, 1, "nodes"))
     rollout.replace(3, "new")
     rollout.restart_all()  # no node has a snapshot yet
 
@@ -184,11 +165,8 @@ def test_upgrade_rollback_and_finalize(rollout, version):
     cluster.wait_until(lambda: cluster.exec(1, "upgrade finalize", limit=HANG_S).status == 0, "finalized", HANG_S)
     rollout.restart_all()
     assert json.loads(say(cluster, 3, "upgrade status --json"))["level"] == newest
-    run_old_programs(cluster, rollout.old_has_data)
+    run_old_programs(cluster)
 
-    if newest == LEVELS[version]:  # no format is new, so a node can still go back
-        rollout.replace(3, "old")
-        return
     rollout.boot(3, "old")  # too late: it must leave its disk alone
     cluster.wait_shell(3, HANG_S)
     cluster.wait_until(lambda: re.search("another version|newer than this image", say(cluster, 3, "log; status")),

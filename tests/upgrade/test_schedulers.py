@@ -37,9 +37,8 @@ def check_jobs(sh, name, *clients):
         sh.until(lambda: not any(n["tasks"] for n in sh.json("job nodes", node)), "the tasks have ended")  # noqa: B023
 
 
-@pytest.mark.parametrize("version", ["0.6", "0.7", "0.8"])
-def test_every_runner_follows_every_scheduler(version):
-    with released(version) as sh:
+def test_every_runner_follows_every_scheduler():
+    with released() as sh:
         sh("scontrol create PartitionName=ends Nodes=node[1,3]; run --job --hold --name held true")
         new = scheduler_node(sh) % 3 + 1
         old = [node for node in NODES if node != new]

@@ -12,9 +12,9 @@ sys.path[:0] = [str(TOP / "tools"), str(TOP / "tests/system/support")]
 from mixed_cluster import NEW, OLD, half_upgraded  # noqa: E402
 
 
-@pytest.fixture(scope="module", params=["0.5", "0.6", "0.7", "0.8"])
-def sh(request):
-    with half_upgraded(request.param, "cd /data; sbatch -W -J before --wrap 'srun true'") as shell:
+@pytest.fixture(scope="module")
+def sh():
+    with half_upgraded("cd /data; sbatch -W -J before --wrap 'srun true'") as shell:
         yield shell
 
 

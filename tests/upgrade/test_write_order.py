@@ -39,9 +39,8 @@ def check_writers_behind_a_cut_link(sh, file, nodes):
     assert sh(f"cat {file}") == f"{nodes[0]}{nodes[1]}" * RECORDS
 
 
-@pytest.mark.parametrize("version", ["0.7"])
-def test_a_half_upgraded_cluster_keeps_unsynced_writes(version):
-    with released(version) as sh:
+def test_a_half_upgraded_cluster_keeps_unsynced_writes():
+    with released() as sh:
         files = [f"/data/of{node}" for node in NODES]
         for node, file in zip(NODES, files):
             sh(f"touch {file}", node)

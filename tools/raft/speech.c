@@ -410,7 +410,5 @@ const char *speech_read_message(const struct json *value, uint64_t cluster, void
         why = read_snapshot(value, &m, &snapshot, &chunk);
     if (why != NULL)
         return why;
-    return raft_wire_encode(&holder, &m, chunk, to, room, bytes_out) == E_OK
-               ? NULL
-               : "the message is too long";
+    return raft_wire_encode(&holder, &m, chunk, to, room, bytes_out) == E_OK ? NULL : "the message is too long";
 }

@@ -156,15 +156,6 @@ struct cluster_change {
     uint32_t left_out; /* bytes of a value that was too long to go along; read the key */
 };
 
-struct cluster_job {
-    uint64_t job;
-    uint32_t instance, node, state, cause, code; /* state 1 placed, 2 running, 3 ended */
-    uint32_t stopping;          /* its process was asked to end: the job was killed, or its node's lease ended */
-    uint64_t process_id, fence; /* fence: of its placement, unique in the cluster */
-    char command[64];
-    char why[64];
-};
-
 /* The one operation of a lock's handle (the `held` of cluster.lock). It is answered when the lock is not held any more:
  * E_STALE_FENCE, it is lost, since the lease of its node ended or an operator took it away; E_GONE, it was given back.
  */

@@ -19,7 +19,7 @@ struct process_row {
     uint32_t threads;
     uint32_t owner_node; /* node number of who started it, if that is another */
     uint32_t kind;       /* enum process_kind */
-    uint64_t job;        /* 0: none */
+    uint64_t job;        /* always 0 */
     char command[64];
 };
 _Static_assert(sizeof(struct process_row) == 120, "process_row");

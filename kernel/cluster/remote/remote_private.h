@@ -11,7 +11,6 @@
 #include <kernel/ipc.h>
 #include <kernel/object.h>
 
-
 #define REMOTE_FINDS       4096u
 #define REMOTE_OFFERS      16u
 #define REMOTE_PUBLISHED   256u

@@ -8,7 +8,7 @@
 #include <kernel/process.h>
 #include <kernel/sched.h>
 
-#define CALL_BYTES       512u
+#define CALL_BYTES 512u
 
 void remote_share_describe(struct remote_call_out *o)
 {

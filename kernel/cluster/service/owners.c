@@ -34,16 +34,6 @@ err_t cluster_own(struct call *c)
     return E_OK;
 }
 
-bool cluster_owner_lives(uint64_t serial)
-{
-    list_for_each(node, &cluster.owners)
-    {
-        if (container_of(node, struct owner, all)->serial == serial)
-            return true;
-    }
-    return false;
-}
-
 static struct owner *next_ended(void)
 {
     uint64_t flags = cluster_enter();

@@ -22,7 +22,6 @@ bool call_may_reach(const struct call *c)
     case CLUSTER_OP_ELECTED_SET:
     case CLUSTER_OP_NAME_REGISTER:
     case CLUSTER_OP_NODE_OFFER:
-    case CLUSTER_OP_JOB_KILL:
     case SCHEDULER_OP_STOP:
     case SCHEDULER_OP_STOP_RANK:
     case SCHEDULER_OP_SCALE:
@@ -32,7 +31,6 @@ bool call_may_reach(const struct call *c)
     case MOVES_OP_REQUEST:
     case MOVES_OP_SUSPEND:
         return thread_may_reach(c->thread, REACH_STATE);
-    case CLUSTER_OP_JOB_SUBMIT:
     case PROCESS_OP_PREPARE:
     case PROCESS_OP_LAUNCH:
     case SCHEDULER_OP_SUBMIT:

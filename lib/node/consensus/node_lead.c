@@ -1,4 +1,4 @@
-/* What the leader does beside leading: cluster time and leases, members, placing jobs. */
+/* What the leader does beside leading: cluster time and leases, and members. */
 #include "../node_state.h"
 
 #include <base/compare.h>
@@ -177,93 +177,6 @@ static uint64_t next_renewal_ns(struct node *n, uint64_t cluster_ns)
     return due_ns;
 }
 
-/* ---- placing ---- */
-
-struct candidate {
-    const struct tables_node *row;
-    uint64_t free_bytes;
-    uint32_t busy, given; /* given: instances of any job that it has and that have not ended */
-};
-
-static uint32_t instances_on(const struct node *n, uint32_t number)
-{
-    uint32_t count = 0;
-    for (const struct tables_job *j = tables_job_next(n->tables, 0); j; j = tables_job_next(n->tables, j->job)) {
-        for (uint32_t i = 0; i < j->count; i++) {
-            uint32_t state = j->instances[i].state;
-            count += j->instances[i].node == number && (state == TABLES_JOB_PLACED || state == TABLES_JOB_RUNNING);
-        }
-    }
-    return count;
-}
-
-static bool describe(struct node *n, uint32_t number, struct candidate *c)
-{
-    const struct tables_node *row = tables_node(n->tables, number);
-    const struct other *o = row ? present(n, row) : NULL;
-    if (!row || !row->live || row->wish == TABLES_WISH_DRAINED || (!o && !is_self(n, row)))
-        return false;
-    const struct node_load *load = o ? &o->load : &n->load;
-    *c = (struct candidate){row, load->free_bytes, load->busy_percent, instances_on(n, number)};
-    return true;
-}
-
-/* Fewer instances a processor first, then less busy, then more memory. */
-static bool better(const struct candidate *a, const struct candidate *b)
-{
-    uint32_t a_cpus = a->row->cpus ? a->row->cpus : 1, b_cpus = b->row->cpus ? b->row->cpus : 1;
-    uint64_t a_share = (uint64_t)a->given * b_cpus, b_share = (uint64_t)b->given * a_cpus;
-    if (a_share != b_share)
-        return a_share < b_share;
-    if (a->busy / 10 != b->busy / 10)
-        return a->busy < b->busy;
-    return a->free_bytes > b->free_bytes;
-}
-
-static bool choose(struct node *n, struct candidate *best)
-{
-    bool found = false;
-    EACH_NODE_OF (i, &tables_node_sets(n->tables)->live) {
-        struct candidate c;
-        if (describe(n, i, &c) && (!found || better(&c, best))) {
-            *best = c;
-            found = true;
-        }
-    }
-    return found;
-}
-
-static void place_one(struct node *n, const struct tables_job *job)
-{
-    char why[48];
-    struct text t = text_begin(why, sizeof(why));
-    struct candidate best;
-    if (!choose(n, &best))
-        return;
-    text_format(&t, "%u instances, %u %% busy, %lu MiB free", best.given, best.busy, best.free_bytes >> 20);
-    struct tables_op op = {.kind = TABLES_JOB_PLACE,
-                           .job_place = {.job = job->job,
-                                         .instance = job->placed_from,
-                                         .node = best.row->number,
-                                         .boot_id = {best.row->boot_id[0], best.row->boot_id[1]},
-                                         .why = {why, (uint32_t)t.used}}};
-    propose(n, &op);
-}
-
-/* One a time, so that each choice sees the one before. */
-static void place(struct node *n)
-{
-    const struct raft_brief s = raft_brief(n->raft);
-    if (s.applied < s.last)
-        return;
-    for (const struct tables_job *j = tables_job_next(n->tables, 0); j; j = tables_job_next(n->tables, j->job)) {
-        if (j->placed_from < j->count) {
-            place_one(n, j);
-            return;
-        }
-    }
-}
-
 /* ---- room for snapshots ---- */
 
 static void tell_room(struct node *n)
@@ -313,7 +226,6 @@ void node_lead_run(struct node *n)
     if (begins)
         begin_leading(n);
     node_members_lead(n, begins);
-    place(n);
     release_slice(n);
     if (n->now_ns < n->lead.renew_due_ns) {
         renew_for_late_nodes(n);

@@ -238,7 +238,8 @@ static void send_message(struct node *n, const struct raft_message *m)
 {
     struct other *o = node_other_by_raft(n, m->to.node);
     size_t bytes;
-    if (!o || !o->heard || o->hello.is_refused || o->hello.log_id[0] != m->to.log || must_give_way(n, m) || must_wait_for_link(n, o, m))
+    if (!o || !o->heard || o->hello.is_refused || o->hello.log_id[0] != m->to.log || must_give_way(n, m) ||
+        must_wait_for_link(n, o, m))
         return;
     if ((m->type == RAFT_MSG_PREVOTE || m->type == RAFT_MSG_VOTE) && node_is_removed(n))
         return; /* it does not know of its removal by its own log, and disturbs nobody */

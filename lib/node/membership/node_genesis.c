@@ -358,6 +358,7 @@ void node_genesis_run(struct node *n)
     const struct other *o = node_hears_cluster(n);
     if (o && join(n, o))
         start(n);
-    else if (!o && !node_hears_earlier_release(n) && (n->config.genesis || n->stage == STAGE_PREPARED) && n->config.voter)
+    else if (!o && !node_hears_earlier_release(n) && (n->config.genesis || n->stage == STAGE_PREPARED) &&
+             n->config.voter)
         lead_genesis(n); /* what was recorded is finished also without the flag, which is given once */
 }

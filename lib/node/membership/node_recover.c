@@ -114,8 +114,8 @@ static void own_end(const struct node *n, struct recover_member *m)
         m->last_term = 0;
 }
 
-/* Its disk is being read, its release is refused, or its newest word is old: nothing is known of its log yet. Who reads for longer than any
- * disk takes is not waited for. */
+/* Its disk is being read, its release is refused, or its newest word is old: nothing is known of its log yet. Who reads
+ * for longer than any disk takes is not waited for. */
 static bool unsure_of(const struct node *n, const struct other *o)
 {
     bool starting = !o->hello.ready && o->hello.trouble == TROUBLE_NONE && n->now_ns - o->ready_ns < READING_NS;

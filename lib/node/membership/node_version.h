@@ -11,8 +11,8 @@
 #define LAYOUT_WITH_LEVELS 8u
 #define LAYOUT_SUPERSEDED  9u /* also has the later epoch. Older releases leave such a disk alone */
 
-#define NODE_TOO_OLD      "the cluster's format level is newer than this image supports: boot a newer image"
-#define NODE_DISK_TOO_NEW "a newer version of Shoal wrote the log disk, which is left untouched: boot a newer image"
+#define NODE_TOO_OLD         "the cluster's format level is newer than this image supports: boot a newer image"
+#define NODE_DISK_TOO_NEW    "a newer version of Shoal wrote the log disk, which is left untouched: boot a newer image"
 #define NODE_EARLIER_RELEASE "refused a node of an earlier release: the cluster is below format level 9; see `status`"
 
 /* As recorded on the superblock. */

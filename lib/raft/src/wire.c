@@ -82,8 +82,7 @@ static void put_commit(struct writer *w, const struct raft_message *m)
     put_number(w, m->commit_term);
 }
 
-static void put_body(struct writer *w, const struct raft *r, const struct raft_message *m,
-                     const void *chunk)
+static void put_body(struct writer *w, const struct raft *r, const struct raft_message *m, const void *chunk)
 {
     switch (m->type) {
     case RAFT_MSG_PREVOTE:
@@ -131,8 +130,8 @@ static void put_body(struct writer *w, const struct raft *r, const struct raft_m
     }
 }
 
-err_t raft_wire_encode(const struct raft *r, const struct raft_message *message, const void *chunk,
-                          void *to, size_t room, size_t *bytes_out)
+err_t raft_wire_encode(const struct raft *r, const struct raft_message *message, const void *chunk, void *to,
+                       size_t room, size_t *bytes_out)
 {
     ASSERT(message->type > 0 && message->type < RAFT_MSG_TYPES && message->entries == NULL);
     struct writer w = {.at = to, .end = (uint8_t *)to + room};

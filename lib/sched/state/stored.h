@@ -3,7 +3,7 @@
  *     a/USER+1    an owner's limits and past use; see owners.c
  *     ages        the marks of expiry.c
  *     c/NUMBER    a license; see licenses.c
- *     h/ID        a request to stop a job, from cluster.job_kill
+ *     h/ID        a request to stop a job, from release 0.2
  *     head        the last job id, and the mask of the nodes whose allocations the batch changed
  *     i/NUMBER    a part of a large specification; see parts.c
  *     j/ID        a specification

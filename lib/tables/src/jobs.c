@@ -1,5 +1,5 @@
-/* Jobs: a command line that is placed and run a number of times. Each instance is placed once; one whose node is lost
- * ends with that as its cause. */
+/* The job table of releases 0.1 and 0.2, which old logs need for their replay. A job is a command line that is placed
+ * and run a number of times. Each instance is placed once; one whose node is lost ends with that as its cause. */
 #include <abi/info.h>
 
 #include "state.h"
@@ -122,19 +122,6 @@ static void end_instance(struct job *j, struct tables_instance *i, uint32_t caus
     skip_placed(j);
 }
 
-static void tell_instance(struct tables *t, enum tables_event_kind kind, const struct job *j,
-                          const struct tables_instance *i)
-{
-    struct tables_event event = {.kind = kind,
-                                 .node = i->node,
-                                 .job = j->row.job,
-                                 .instance = (uint32_t)(i - j->row.instances),
-                                 .process_id = i->process_id,
-                                 .fence = i->fence};
-    memcpy(event.boot, i->boot, sizeof(event.boot));
-    tables_tell(t, &event);
-}
-
 void jobs_apply_place(struct tables *t, const struct tables_op *op, struct tables_result *result)
 {
     struct job *j = find(t, op->job_place.job);
@@ -153,7 +140,6 @@ void jobs_apply_place(struct tables *t, const struct tables_op *op, struct table
             memcpy(i->why, op->job_place.why.at, op->job_place.why.bytes);
         skip_placed(j);
         tables_changed(t, &t->jobs, j);
-        tell_instance(t, TABLES_EVENT_PLACED, j, i);
     }
 }
 
@@ -175,13 +161,10 @@ void jobs_apply_report(struct tables *t, const struct tables_op *op, struct tabl
     }
 }
 
-/* Once: who carried out the first need not hear of another. */
-static void stop_instance(struct tables *t, const struct job *j, struct tables_instance *i)
+static void stop_instance(const struct tables *t, struct tables_instance *i)
 {
-    if (i->stop)
-        return;
-    i->stop = t->index;
-    tell_instance(t, TABLES_EVENT_JOB_KILLED, j, i);
+    if (!i->stop)
+        i->stop = t->index;
 }
 
 void jobs_apply_kill(struct tables *t, const struct tables_op *op, struct tables_result *result)
@@ -197,7 +180,7 @@ void jobs_apply_kill(struct tables *t, const struct tables_op *op, struct tables
         if (i->state == TABLES_JOB_WAITING)
             end_instance(j, i, EXIT_KILLED, 0);
         else if (i->state != TABLES_JOB_ENDED)
-            stop_instance(t, j, i);
+            stop_instance(t, i);
     }
     tables_changed(t, &t->jobs, j);
 }
@@ -209,7 +192,7 @@ static void end_on_node(struct tables *t, struct job *j, uint32_t node)
         struct tables_instance *i = &j->row.instances[n];
         if (i->node != node || (i->state != TABLES_JOB_PLACED && i->state != TABLES_JOB_RUNNING))
             continue;
-        stop_instance(t, j, i); /* a node that was only cut off may still run it */
+        stop_instance(t, i); /* a node that was only cut off may still run it */
         end_instance(j, i, EXIT_NODE_LOST, 0);
     }
     if (j->row.ended > ended)

@@ -71,8 +71,7 @@ static bool work(struct raft *r)
     for (uint32_t i = 0; i < u.message_count; i++) {
         struct packet *p = &packets[packet_count++];
         p->to = (uint32_t)u.messages[i].to.node - 1;
-        err_t err =
-            raft_wire_encode(r, &u.messages[i], NULL, p->data, sizeof(p->data), &p->bytes);
+        err_t err = raft_wire_encode(r, &u.messages[i], NULL, p->data, sizeof(p->data), &p->bytes);
         ASSERT(err == E_OK);
     }
     if (u.apply.first != 0)

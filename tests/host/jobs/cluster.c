@@ -40,7 +40,8 @@ void cluster_boot(bool is_new)
     cluster = &tables->cluster;
     *cluster = (struct cluster){.level = is_new ? LEVEL_PREVIOUS_RELEASE : cluster->level,
                                 .keys_max = KEYS_MAX,
-                                .key_count = is_new ? 0 : cluster->key_count};
+                                .key_count = is_new ? 0 : cluster->key_count,
+                                .awaits_finalize = !is_new && cluster->awaits_finalize};
     if (is_new)
         tables->used = 0;
 }
@@ -97,7 +98,7 @@ void key_put(const char *name, const void *value, uint32_t bytes)
         tables->used += bytes;
         *key = fresh;
     }
-    if (strncmp(name, SCHED_WATCH_PREFIX, strlen(SCHED_WATCH_PREFIX)) == 0) {
+    if (strncmp(name, SCHED_HEAD_KEY, strlen(SCHED_HEAD_KEY)) == 0) {
         last_changes[CLUSTER_WATCH_KEYS] = fresh;
         note_change(CLUSTER_WATCH_KEYS);
     }
@@ -297,6 +298,8 @@ err_t cluster_jobs_server(handle_t service, uint64_t deadline, uint32_t node, ha
 err_t shoal_cluster_status(handle_t service, uint64_t deadline, struct cluster_status *status_out)
 {
     *status_out = (struct cluster_status){.state = CLUSTER_MEMBER, .node = 1, .quorum = 1};
+    if (cluster->awaits_finalize)
+        status_out->reason = CLUSTER_REASON_NOT_FINALIZED;
     return E_OK;
 }
 
@@ -344,50 +347,26 @@ err_t cluster_wait_state(handle_t service, uint64_t deadline, uint32_t state, ui
     return E_OK;
 }
 
-/* ---- the jobs of release 0.1: the kernel's own table is empty ---- */
+/* ---- the job table of releases 0.1 and 0.2 ---- */
 
-static struct relayed *relayed;
-static err_t relay_result;
-
-err_t relay(struct relayed *message)
+err_t cluster_old_job_next(handle_t service, uint64_t deadline, uint64_t after, uint64_t *job_out,
+                           uint32_t *waiting_out, uint32_t *classes_out, char *prefix_out, char *command_out)
 {
-    relayed = message;
-    wake(&relayed);
-    CHECK(wait_on(message, os_deadline_ms(30000)));
-    return relay_result;
-}
-
-err_t cluster_job_relay(handle_t service, uint64_t deadline, uint64_t token, uint32_t result, uint64_t submitted,
-                        const void *rows, uint32_t rows_length, uint64_t *next_out, uint32_t *op_out,
-                        uint32_t *classes_out, uint64_t *job_out, uint32_t *number_out, char *prefix_out,
-                        char *command_out)
-{
-    if (token) {
-        relay_result = result;
-        relayed->job = submitted;
-        relayed->count = rows_length / sizeof relayed->rows[0];
-        memcpy(relayed->rows, rows, rows_length);
-        wake(relayed);
-    }
-    (void)wait_on(&relayed, DEADLINE_NEVER);
-    *next_out = 1;
-    *op_out = relayed->op;
-    *classes_out = ADMIN_CLASSES;
-    *job_out = relayed->job;
-    *number_out = relayed->number;
+    if (after || !cluster->old_job.waiting)
+        return E_NOT_FOUND;
+    *job_out = 7;
+    *waiting_out = cluster->old_job.waiting;
+    *classes_out = cluster->old_job.classes;
     prefix_out[0] = 0;
-    snprintf(command_out, CLUSTER_JOB_RELAY_COMMAND_MAX + 1, "%s", relayed->command ? relayed->command : "");
+    strcpy(command_out, "exit 3");
     return E_OK;
 }
 
-err_t cluster_job_table(handle_t service, uint64_t deadline, uint64_t job, uint32_t instance, void *rows_out,
-                        uint32_t rows_room, uint32_t *rows_length_out)
+err_t cluster_old_job_end(handle_t service, uint64_t deadline, uint64_t job)
 {
-    *rows_length_out = 0;
-    return E_OK;
-}
-
-err_t cluster_raise_counters(handle_t service, uint64_t deadline, uint64_t fence, uint64_t sequence, uint64_t job)
-{
+    CHECK_EQUAL(job, 7);
+    if (cluster->old_job.ends++ == 0)
+        return E_NOT_DELIVERED;
+    cluster->old_job.waiting = 0;
     return E_OK;
 }

@@ -88,6 +88,11 @@ extern struct cluster {
     uint32_t key_count, commits;
     struct node_set others;      /* members beside node 1. They are up and registered, and run nothing */
     uint32_t registration_reads; /* of those */
+    bool awaits_finalize;
+    struct {
+        uint32_t waiting, classes;
+        uint32_t ends; /* requests to end it, of which the first is lost */
+    } old_job;
 } *cluster;
 
 void cluster_boot(bool is_new);
@@ -97,17 +102,6 @@ handle_t authority_of(uint32_t classes);
 void key_put(const char *key, const void *value, uint32_t bytes);
 /* The first key with this prefix, or NULL. */
 const char *key_find(const char *prefix);
-
-struct relayed {
-    uint32_t op, number;
-    uint64_t job; /* also the answer of a submission */
-    const char *command;
-    uint32_t count;
-    struct cluster_job rows[CLUSTER_JOB_LIST_ROWS_MAX / sizeof(struct cluster_job)];
-};
-
-/* Passes a job message of release 0.1 to the server, as the kernel does. Blocks. */
-err_t relay(struct relayed *message);
 
 /* ---- node.c: the node server ---- */
 

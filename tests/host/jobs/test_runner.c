@@ -220,7 +220,7 @@ static void test_much_output(void)
 
 static void test_output_before_it_is_stored(void)
 {
-    char text[JOBS_OUTPUT_DATA_MAX];
+    char runs[JOBS_RUNS_RUNS_MAX];
     uint64_t start;
     uint32_t bytes;
     faults.open_error = EIO;
@@ -228,12 +228,13 @@ static void test_output_before_it_is_stored(void)
     AWAIT(processes.written == 30000);
     check_log(job, 0, 30000);
     const handle_t server = jobs_endpoint(), owner = authority_of(ACCOUNT(1)), other = authority_of(ACCOUNT(2));
-    CHECK_EQUAL(jobs_output(server, DEADLINE_NEVER, job, 1, 7, owner, &start, text, sizeof text, &bytes), E_OK);
-    CHECK(start == 7 && bytes == sizeof text && text[0] == task_byte(0, 7));
-    CHECK_EQUAL(jobs_output(server, DEADLINE_NEVER, job, 1, UINT64_MAX, owner, NULL, text, sizeof text, &bytes), E_OK);
+    CHECK_EQUAL(jobs_runs(server, DEADLINE_NEVER, job, 1, 7, owner, &start, NULL, runs, sizeof runs, &bytes), E_OK);
+    CHECK(start <= 7 && bytes > 0);
+    CHECK_EQUAL(jobs_runs(server, DEADLINE_NEVER, job, 1, UINT64_MAX, owner, NULL, NULL, runs, sizeof runs, &bytes),
+                E_OK);
     CHECK_EQUAL(bytes, 0);
-    CHECK_EQUAL(jobs_output(server, DEADLINE_NEVER, job, 2, 0, owner, NULL, text, sizeof text, NULL), E_NOT_FOUND);
-    CHECK_EQUAL(jobs_output(server, DEADLINE_NEVER, job, 1, 0, other, NULL, text, sizeof text, NULL), E_NO_RIGHT);
+    CHECK_EQUAL(jobs_runs(server, DEADLINE_NEVER, job, 2, 0, owner, NULL, NULL, runs, sizeof runs, NULL), E_NOT_FOUND);
+    CHECK_EQUAL(jobs_runs(server, DEADLINE_NEVER, job, 1, 0, other, NULL, NULL, runs, sizeof runs, NULL), E_NO_RIGHT);
 }
 
 static void test_only_the_owner_of_an_mpi_job_gets_the_process_service(void)

@@ -86,7 +86,8 @@ static void test_numbers_out_of_range(void)
         CHECK_EQUAL(scheduler_evict(s, NEVER, node), E_INVALID);
         CHECK(!scheduler_label(s, NEVER, node, "a=b", refusal) && refusal[0]);
         CHECK_EQUAL(moves_step(s, NEVER, node, 0, job, 1, 0, 0, "", rows, sizeof rows, NULL), E_INVALID);
-        CHECK_EQUAL(scheduler_sync(s, NEVER, node, 0, 0, "", 0, NULL, NULL, rows, 0, NULL, rows, 0, NULL), E_INVALID);
+        CHECK_EQUAL(scheduler_news(s, NEVER, node, 0, 0, 0, false, "", 0, NULL, NULL, rows, 0, NULL, rows, 0, NULL),
+                    E_INVALID);
     }
     CHECK(!scheduler_scale(s, NEVER, job, UINT32_MAX, refusal) && strstr(refusal, "at most"));
     CHECK(!scheduler_stop_rank(s, NEVER, job, UINT32_MAX, refusal) && strstr(refusal, "no rank"));
@@ -159,31 +160,36 @@ static void test_update_and_scale(void)
     AWAIT(processes.running == 2);
 }
 
-static void test_messages_of_earlier_releases(void)
+static void test_a_stop_request_of_release_0_2(void)
 {
-    static struct relayed m;
-    m = (struct relayed){CLUSTER_OP_JOB_SUBMIT, .number = 0, .command = "true"};
-    CHECK_EQUAL(relay(&m), E_INVALID);
-    m = (struct relayed){CLUSTER_OP_JOB_SUBMIT, .number = 2, .command = "exit 3"};
-    processes.other_status = 3;
-    CHECK(!relay(&m) && finish(m.job, JOB_FAILED).failed == 2);
-    cluster->is_drained = true;
-    const uint64_t second = submit(QUICK "\ncount = 1000"), third = submit(QUICK);
-    m = (struct relayed){.op = CLUSTER_OP_JOB_KILL, .job = second};
-    CHECK_EQUAL(relay(&m), E_OK);
-    m = (struct relayed){.op = CLUSTER_OP_JOB_LIST};
-    CHECK(!relay(&m) && m.count == 4);
-    CHECK(m.rows[1].instance == 1 && m.rows[1].cause == EXIT_EXITED && m.rows[1].code == 3);
-    CHECK_STRING(m.rows[1].command, "exit 3");
-    CHECK(m.rows[2].job == second && m.rows[2].instance == 999 && m.rows[2].cause == EXIT_KILLED);
-
     char halt[SCHED_KEY_MAX];
+    cluster->is_drained = true;
+    CHECK_EQUAL(submit(QUICK), 1);
     snprintf(halt, sizeof halt, "%s", key_find(SCHED_KEY_PREFIX "j/"));
     halt[strlen(SCHED_KEY_PREFIX)] = 'h';
-    halt[strlen(halt) - 1] = (char)('0' + third);
     key_put(halt, "1", 1);
-    finish(third, JOB_STOPPED);
+    cluster->awaits_finalize = true;
+}
+
+static void nothing_runs_until_the_upgrade_is_finalized(void)
+{
+    handle_t scheduler;
+    cluster->old_job.waiting = 2;
+    cluster->old_job.classes = ACCOUNT(1);
+    sleep_ms(10000);
+    CHECK_EQUAL(os_scheduler_connect(admin.cluster, JOB_INTENT_CHANGE, NEVER, &scheduler), E_NOT_FINALIZED);
+    CHECK(!cluster->scheduler_fence && !cluster->node_fence && !cluster->commits);
+
+    processes.other_status = 3;
+    cluster->level = TABLES_LEVEL_NOW;
+    cluster->awaits_finalize = false;
+    AWAIT(!cluster->old_job.waiting);
+    finish(1, JOB_STOPPED);
     CHECK(!key_find(SCHED_HALT_PREFIX));
+    CHECK_EQUAL(finish(2, JOB_FAILED).failed, 2);
+    CHECK_STRING(summary(2).row.name, "old-7");
+    CHECK_EQUAL(summary(2).classes, ACCOUNT(1));
+    CHECK(cluster->old_job.ends == 2 && submit(QUICK) == 3); /* it was imported once */
 }
 
 /* ---- the tables ---- */
@@ -357,7 +363,8 @@ int main(void)
     TEST(test_malformed_messages);
     TEST(test_waiters_that_give_up_are_forgotten);
     TEST(test_update_and_scale);
-    TEST(test_messages_of_earlier_releases);
+    TEST(test_a_stop_request_of_release_0_2);
+    REBOOT(nothing_runs_until_the_upgrade_is_finalized);
     TEST(test_full_tables);
     TEST(test_commits_with_unknown_outcome);
     TEST(test_a_deposed_scheduler_commits_nothing);

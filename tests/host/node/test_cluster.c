@@ -351,23 +351,6 @@ static void test_a_session_that_comes_with_a_snapshot(void)
     lab_stop();
 }
 
-static void test_jobs_are_placed(void)
-{
-    struct tables_result result;
-    begin(12);
-    struct tables_op submit = {.kind = TABLES_JOB_SUBMIT, .job_submit = {.count = 3, .command = {"echo hi", 7}}};
-    CHECK_EQUAL(lab_propose(1, submit, &result), E_OK);
-    lab_run(3000);
-    const struct tables_job *job = tables_job(node_tables(lab.machines[0].n), result.value);
-    uint32_t nodes = 0;
-    for (uint32_t i = 0; i < 3; i++) {
-        CHECK_EQUAL(job->instances[i].state, TABLES_JOB_PLACED);
-        nodes |= 1u << job->instances[i].node;
-    }
-    CHECK_EQUAL(nodes, 0xe); /* spread */
-    lab_stop();
-}
-
 /* A byte of the value of "key" goes bad in the memory of that node. */
 static void damage_memory(uint32_t machine)
 {
@@ -457,7 +440,6 @@ int main(void)
     RUN(test_log_server_restarts_amid_snapshots);
     RUN(test_a_lock_that_comes_with_a_snapshot);
     RUN(test_a_session_that_comes_with_a_snapshot);
-    RUN(test_jobs_are_placed);
     RUN(test_tables_are_compared);
     RUN(test_tables_are_compared_after_every_entry);
     RUN(test_bad_memory_is_not_saved);

@@ -323,13 +323,8 @@ static void test_drain_of_the_leader(void)
         CHECK(lab_until_voters(15, rest, 5000)); /* node 4 has its vote */
         CHECK(lab_leader() != leader && row_of(asks, leader).state == 1);
         CHECK(strstr(row_of(asks, leader).note, "drained"));
-        struct tables_result result;
-        struct tables_op submit = {.kind = TABLES_JOB_SUBMIT, .job_submit = {.count = 6, .command = {"echo hi", 7}}};
-        CHECK_EQUAL(lab_propose(leader, submit, &result), E_OK); /* it still works for its own people */
+        CHECK_EQUAL(lab_put(leader, "drained", "and on"), E_OK); /* it still works for its own people */
         lab_run(5000);
-        const struct tables_job *job = tables_job(node_tables(lab.machines[asks].n), result.value);
-        for (uint32_t i = 0; i < 6; i++)
-            CHECK(job->instances[i].state == TABLES_JOB_PLACED && job->instances[i].node != leader + 1);
         lab_power_cut(leader);
         CHECK_EQUAL(lab_put(3, "drained", "and off"), E_OK);
         lab_power_on(leader, false);

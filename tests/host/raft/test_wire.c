@@ -66,8 +66,7 @@ static struct raft_snapshot label(void)
 static size_t encode(struct cluster *c, const struct raft_message *m, uint8_t *to, size_t room)
 {
     size_t bytes;
-    CHECK_EQUAL(raft_wire_encode(c->units[1]->r, m,
-                                    m->type == RAFT_MSG_SNAPSHOT ? "chunks" : NULL, to, room, &bytes),
+    CHECK_EQUAL(raft_wire_encode(c->units[1]->r, m, m->type == RAFT_MSG_SNAPSHOT ? "chunks" : NULL, to, room, &bytes),
                 E_OK);
     return bytes;
 }
@@ -114,8 +113,8 @@ static void test_round_trip(void)
             size_t ignored;
             CHECK_EQUAL(raft_wire_decode(bytes, cut, &back, &s_back, &why), E_BAD_MESSAGE);
             CHECK(why != NULL);
-            CHECK_EQUAL(raft_wire_encode(c->units[1]->r, &m,
-                                            type == RAFT_MSG_SNAPSHOT ? "chunks" : NULL, bytes + 2048, cut, &ignored),
+            CHECK_EQUAL(raft_wire_encode(c->units[1]->r, &m, type == RAFT_MSG_SNAPSHOT ? "chunks" : NULL, bytes + 2048,
+                                         cut, &ignored),
                         E_FULL);
         }
         bytes[count] = 0;

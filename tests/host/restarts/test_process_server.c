@@ -1,6 +1,7 @@
 /* Nobody waits for a process server that cannot come, and one that has come is offered to the other nodes. */
-#include "process/jobs.c" // NOLINT(bugprone-suspicious-include): offer is static
+#include "process/offers.c" // NOLINT(bugprone-suspicious-include): offer is static
 
+#include <idl/names.h>
 #include <os/account.h>
 #include <os/spawn.h>
 #include <test/check.h>
@@ -48,7 +49,7 @@ static void an_offer_outlasts_a_shortage_of_memory(void)
     const uint64_t began_ns = the_kernel.now_ns;
     offer_error = E_NO_MEMORY;
     failing_offers = 3;
-    offer();
+    offer(NULL);
     CHECK_EQUAL(offers, 1);
     CHECK_EQUAL(the_kernel.now_ns - began_ns, 3 * AGAIN_MS * MS_NS);
 }
@@ -57,7 +58,7 @@ static void a_refused_offer_is_not_repeated(void)
 {
     offer_error = E_NO_RIGHT;
     failing_offers = 2;
-    offer();
+    offer(NULL);
     CHECK_EQUAL(failing_offers, 1);
     CHECK(has_logged("other nodes cannot start processes here"));
 }

@@ -313,7 +313,7 @@ static void test_jobs(void)
     uint64_t job = r.result.value;
     struct tables_op place = {.kind = TABLES_JOB_PLACE, .job_place = {job, 0, a, {1}, text("most free memory")}};
     CHECK_EQUAL(replica_apply(&r, place), E_OK);
-    CHECK_EQUAL(r.events[0].kind, TABLES_EVENT_PLACED);
+    CHECK_EQUAL(tables_job(r.t, job)->instances[0].state, TABLES_JOB_PLACED);
     CHECK_EQUAL(replica_apply(&r, place), E_CONFLICT); /* placed once */
     struct tables_op report = {.kind = TABLES_JOB_REPORT, .job_report = {job, 0, TABLES_JOB_RUNNING, 0, 0, 4}};
     CHECK_EQUAL(replica_from(&r, a, report), E_OK);
@@ -323,12 +323,10 @@ static void test_jobs(void)
     CHECK_EQUAL(replica_from(&r, a, nonsense), E_CONFLICT);
     CHECK_EQUAL(tables_job(r.t, job)->placed_from, 1);
     CHECK_EQUAL(replica_from(&r, a, (struct tables_op){.kind = TABLES_JOB_KILL, .job_kill = {job}}), E_OK);
-    CHECK_EQUAL(r.event_count, 1);
     uint64_t asked = tables_job(r.t, job)->instances[0].stop;
     CHECK_EQUAL(asked, tables_applied_index(r.t));
     CHECK_EQUAL(replica_from(&r, a, (struct tables_op){.kind = TABLES_JOB_KILL, .job_kill = {job}}), E_OK);
     CHECK_EQUAL(tables_job(r.t, job)->instances[0].stop, asked);
-    CHECK_EQUAL(r.event_count, 0); /* once is enough */
     CHECK_EQUAL(tables_job(r.t, job)->instances[1].state, TABLES_JOB_ENDED);
     join(&r, 1, 2);                                           /* its node starts anew */
     CHECK_EQUAL(tables_job(r.t, job)->instances[0].cause, 6); /* EXIT_NODE_LOST */

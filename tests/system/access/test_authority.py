@@ -8,11 +8,11 @@ from limits import HANG_S
 TOP = pathlib.Path(__file__).resolve().parents[3]
 NEEDS = {
     "status": {"status"}, "nodes": {"status"}, "raft": {"status"}, "wait_state": {"status"},
-    "get": {"read"}, "list": {"read"}, "lock_list": {"read"}, "job_list": {"read"},
+    "get": {"read"}, "list": {"read"}, "lock_list": {"read"},
     "put": {"write"}, "del": {"write"}, "session_open": {"sessions"}, "append": {"write", "sessions"},
     "lock": {"locks"}, "unlock": {"locks"}, "name_register": {"names"}, "name_lookup": {"names"},
-    "node_service": {"nodes"}, "job_submit": {"jobs"}, "job_kill": {"jobs"},
-    "key": {"key"}, "node_offer": {"serve"}, "job_next": {"serve"}, "job_stop_next": {"serve"}, "job_report": {"serve"},
+    "node_service": {"nodes"},
+    "key": {"key"}, "node_offer": {"serve"}, "old_job_next": {"serve", "admin"}, "old_job_end": {"serve", "admin"},
 }
 PREFIXED = {"get", "list", "put", "del", "append", "lock", "unlock", "name_register", "name_lookup"}
 SHELL = {"status", "read", "write", "locks", "names", "sessions", "nodes", "jobs", "admin", "key"}

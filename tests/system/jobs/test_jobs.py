@@ -205,20 +205,6 @@ def test_the_sdk_submits_and_reads_a_job(sh):
 
 
 @pytest.mark.gate
-def test_the_job_messages_of_release_0_1_cover_all_jobs(sh):
-    old, new = int(sh("job_messages submit 'exit 4'")), json.loads(sh("run --job --json sleep 1000"))["id"]
-    sh(f"job scale {new} 30")
-    assert json.loads(sh(f"job show --json {old}"))["command"] == "sh -c 'exit 4'"
-    sh.until(lambda: sh(f"job_messages list {old}", 2) == "0 3 1 4 exit 4\n", "the job has ended")
-    sh.until(lambda: sh(f"job_messages list {new}", 2) == "".join(f"{n} 2 0 0 sleep 1000\n" for n in range(30)), "all run")
-    assert sh("placements").count(f" {new}.0 ") == 1
-    sh(f"allow read jobs -- job_messages kill {new}", status=1)
-    assert "30 cancelled" in sh(f"job_messages kill {new} && job wait {new}", 3, status=1)
-    assert sh(f"job_messages list {new}") == "".join(f"{n} 3 2 15 sleep 1000\n" for n in range(30))
-    sh(f"job_messages kill {new + 1}", status=1)
-
-
-@pytest.mark.gate
 def test_logs_follow(sh):
     sh(f"run --job --name talk --node {NUMBER[2]} 'echo first; barrier talk 2; echo second'")
     sh.until(lambda: sh("job logs talk") == "first\n", "a running task's output is visible")

@@ -83,7 +83,7 @@ def test_backup_into_a_new_cluster(node, tmp_path):
     for name, cause in (("short", "truncated"), ("changed", "checksum"), ("text", "not a Shoal backup")):
         assert cause in say(new, 1, f"restore /etc/{name}", status=1)
     report = say(new, 1, "restore /etc/good")
-    assert "restored 4 keys" in report and "cluster.job_submit are not restored" in report
+    assert "restored 4 keys" in report and "service names are not restored" in report
     assert say(new, 1, "get --prefix ''") == everything
     assert fence(new) > later_fence
     assert say(new, 1, "put --sequence queue/ two") == "queue/000000000002\n"

@@ -46,9 +46,11 @@ def test_a_released_disk_opens(cluster):
     newest = json.loads(say(cluster, 1, "upgrade status --json"))["nodes"][0]["level"]
     assert newest > 2
     assert "upgrade finalize" in say(cluster, 1, "seq 2000 | put filler -", status=1)
-    assert "level 7" in say(cluster, 1, "access group create lab", status=1)
+    cluster.wait_until(lambda: "not_finalized" in say(cluster, 1, "status"), "the servers wait", HANG_S)
+    assert "upgrade finalize" in say(cluster, 1, "! ls /data")
+    assert "upgrade finalize" in say(cluster, 1, "access group create lab", status=1)
     say(cluster, 1, "upgrade finalize")
-    say(cluster, 1, "seq 2000 | put filler -")
+    say(cluster, 1, "seq 2000 | put filler - && touch /data/new && run --job --wait true")
     cluster.restart(1)
     check_state(cluster, newest)
     assert say(cluster, 1, "put --sequence queue/ second") == "queue/000000000002\n"

@@ -1,17 +1,17 @@
-"""What a release stored opens whole, before and after `upgrade finalize`. tests/upgrade/record_release.py records it."""
+"""What a release stored opens whole after `upgrade finalize`. tests/upgrade/record_release.py records it."""
 import json
 import pathlib
+import re
 import subprocess
 import tempfile
 import time
+from collections.abc import Iterator
 from typing import Any
 
 import pytest
 from access_clients import TOP, Api, ok, run, shell
 from further_disks import attach
-from images import add_image
 from limits import HANG_S
-from sdk_build import image_with
 from shoalcluster import paths
 from shoalcluster.client import Cluster
 from shoalpxe import protocol
@@ -21,7 +21,6 @@ from ssh_options import QUICK_EXCHANGE
 
 NODES = (1, 2, 3)
 LEVELS = {"0.2": 3, "0.3": 4, "0.4": 5, "0.5": 6, "0.6": 7, "0.7": 8, "0.8": 9}
-BELOW_LEVEL_6 = [release for release, level in LEVELS.items() if level < 6]
 FROM_LEVEL_6 = [release for release, level in LEVELS.items() if level >= 6]
 FROM_LEVEL_7 = [release for release, level in LEVELS.items() if level >= 7]
 FROM_LEVEL_8 = [release for release, level in LEVELS.items() if level >= 8]
@@ -315,55 +314,84 @@ def level(cluster):
     return json.loads(shell(cluster, "upgrade status --json"))["level"]
 
 
-@pytest.mark.parametrize("release", BELOW_LEVEL_6, indirect=True)
-def test_named_pipes_and_saved_watches_wait_for_their_level(recorded, answers, machines, logs):
+def finalize(cluster: Cluster) -> None:
+    cluster.wait_until(lambda: cluster.exec(1, "upgrade finalize", limit=HANG_S).status == 0, "finalized", HANG_S)
+
+
+def wait_reason(cluster: Cluster, node: int, reason: str) -> None:
+    cluster.wait_until(lambda: f"reason      {reason}." in cluster.exec(node, "status", HANG_S).text, reason, HANG_S)
+
+
+def check_servers_wait(cluster: Cluster, recorded: pathlib.Path, answers: Any) -> None:
+    """Logins and the tables work, and all else says why it does not."""
+    wait_reason(cluster, 1, "not_finalized")
+    for command in "cat /data/mine", "job list", "run --job true", "fs status":
+        assert "upgrade finalize" in shell(cluster, f"! {command}"), command
+    check_credentials(cluster, recorded, answers)
+
+
+@pytest.fixture
+def stopped(recorded: pathlib.Path, answers: Any, machines: Any, logs: pathlib.Path) -> Iterator[Cluster]:
+    """The release's cluster, after a stop of all nodes and a boot into this build."""
     cluster = Cluster.up(folder=str(recorded / "cluster"), attached=True, accel="tcg", logs=str(logs), node_settings=machines,
                          cpu=answers.get("cpu", "max"))
     try:
         wait_ready(cluster)
-        assert "not supported" in shell(cluster, "! mkfifo /data/pipe").lower()
-        shell(cluster, "event_oracle /data/watched 1 0")
-        if level(cluster) >= 4:
-            shell(cluster, "! run --job --wait --movable --name watcher event_oracle /tmp/watched 1 0")
-            assert "not implemented" in shell(cluster, "job logs --stderr watcher")
+        yield cluster
     finally:
         cluster.down()
 
 
-@pytest.mark.parametrize("release", ["0.5"], indirect=True)
-def test_a_task_that_tries_new_linux_calls_stays_movable(recorded, answers, machines, logs, tmp_path):
-    sources = [TOP / f"tests/system/programs/linux/{name}.c" for name in ("calls", "processes", "proc", "mappings", "extensions")]
-    subprocess.run(["gcc", "-static", "-w", "-s", "-pthread", *sources, "-o", tmp_path / "extensions"], check=True)
-    cluster = Cluster.up(folder=str(recorded / "cluster"), attached=True, accel="tcg", logs=str(logs), node_settings=machines,
-                         cpu=answers.get("cpu", "max"), build=image_with(tmp_path, [tmp_path / "extensions"]))
-    try:
-        wait_ready(cluster)
-        shell(cluster, "run --job --movable --name sealer env STOP=/data/sealer.stop extensions before_level_7")
-        cluster.wait_until(lambda: shell(cluster, "job logs sealer"), "the task to begin", HANG_S)
-        node = json.loads(shell(cluster, "job show --json sealer"))["tasks"][0]["node"]
-        shell(cluster, f"job move sealer {2 if node == 1 else 1}")
-        cluster.wait_until(lambda: cluster.exec(1, "upgrade finalize", limit=HANG_S).status == 0, "finalized", HANG_S)
-        said = shell(cluster, "touch /data/sealer.stop; job wait sealer > /dev/null; job logs sealer")
-        assert said == "ready\n1 tests, 0 failed\n"
-    finally:
-        cluster.down()
+def check_files(cluster: Cluster, answers: Any) -> None:
+    check_answers(cluster, 1, {question: then for question, then in answers["printed"].items() if "/data/tree" in question})
 
 
-@pytest.mark.parametrize("release", ["0.6"], indirect=True)
-def test_known_paths_wait_for_their_level(recorded, answers, machines, logs, tmp_path):
-    """A task with a known file could not go on after a move to a node that still runs the release."""
-    (tmp_path / "root/etc").mkdir(parents=True)
-    cluster = Cluster.up(folder=str(recorded / "cluster"), attached=True, accel="tcg", logs=str(logs), node_settings=machines,
-                         cpu=answers.get("cpu", "max"))
-    try:
-        wait_ready(cluster)
-        add_image(cluster, "bare", tmp_path / "root")
-        ask = "image run bare /shoal/bin/known_paths --ask"
-        assert shell(cluster, ask) == "refused\n"
-        cluster.wait_until(lambda: cluster.exec(1, "upgrade finalize", limit=HANG_S).status == 0, "finalized", HANG_S)
-        cluster.wait_until(lambda: shell(cluster, ask) == "offered\n", "the table", HANG_S)
-    finally:
-        cluster.down()
+@pytest.mark.parametrize("release", ["0.2", "0.7"], indirect=True)
+def test_a_dead_member_is_removed_before_the_upgrade_is_finalized(stopped, answers):
+    stopped.kill(3)
+    stopped.wait_until(lambda: "node 3 " in stopped.exec(1, "upgrade status | grep '^ *3 .*not ready' && upgrade finalize", HANG_S).text,
+                       "the dead member is named", HANG_S)
+    assert "upgrade finalize" in shell(stopped, "! nodes remove 2")
+    stopped.wait_until(lambda: stopped.exec(1, "nodes remove 3", HANG_S).status == 0, "it is removed", HANG_S)
+    finalize(stopped)
+    check_files(stopped, answers)
+    shell(stopped, "echo new > /data/new && run --job --wait true")
+
+
+@pytest.mark.parametrize("release", ["0.7"], indirect=True)
+def test_a_lost_majority_is_recovered_before_the_upgrade_is_finalized(stopped, answers):
+    for node in 2, 3:
+        stopped.kill(node)
+    recover = f"raft recover --yes-lose-data {stopped.status()['name']}"
+    said = stopped.wait_until(lambda: (result := stopped.exec(1, recover, HANG_S)).status == 0 and result.text, "recovery", HANG_S)
+    assert "upgrade finalize" in said
+    wait_reason(stopped, 1, "not_finalized")
+    for node in 2, 3:
+        stopped.wait_until(lambda node=node: stopped.exec(1, f"nodes remove {node}", HANG_S).status == 0, "it is removed", HANG_S)
+    finalize(stopped)
+    shell(stopped, "fs abandon 2 --accept-data-loss && fs abandon 3 --accept-data-loss")
+    check_files(stopped, answers)
+
+
+@pytest.mark.parametrize("release", ["0.2"], indirect=True)
+def test_a_full_store_of_format_1_stays_whole(stopped, answers):
+    """The stores convert under a lock, which the test holds until they are full."""
+    def has_tried(node):
+        return re.search("now has format 2|keeps format 1 for now", shell(stopped, "log", node))
+
+    stopped.type(1, "lock .shoal/fs/convert sh -c 'touch /tmp/held; until [ -e /tmp/full ]; do sleep 1; done' &\n")
+    shell(stopped, "until [ -e /tmp/held ]; do sleep 0.2; done")
+    finalize(stopped)
+    fill = "head -c 1000000 /dev/urandom > /tmp/part; n=0; while cp /tmp/part /data/part$n; do n=$((n + 1)); done; echo $n"
+    said = shell(stopped, fill)
+    assert "space" in said.lower() and not any(map(has_tried, NODES))
+    shell(stopped, "touch /tmp/full")
+    stopped.wait_until(lambda: all(map(has_tried, NODES)), "each store has tried to convert", HANG_S)
+    check_files(stopped, answers)
+    shell(stopped, f"(for n in $(seq 0 {int(said.split()[-1]) - 1}); do cmp /tmp/part /data/part$n || exit; done)")
+    shell(stopped, "rm /data/part*")
+    stopped.wait_until(lambda: all("now has format 2" in shell(stopped, "log", node) for node in NODES), "conversion", HANG_S)
+    check_files(stopped, answers)
 
 
 @pytest.mark.parametrize("cuts_power", [pytest.param(False, marks=pytest.mark.gate, id="running"), pytest.param(True, id="cut")])
@@ -373,6 +401,9 @@ def test_the_disks_open(release, recorded, answers, machines, logs, cuts_power):
     try:
         wait_ready(cluster)
         assert level(cluster) == LEVELS[release]
+        if LEVELS[release] < 9:
+            check_servers_wait(cluster, recorded, answers)
+        finalize(cluster)
         check_further_disks(cluster, answers)
         attempt = wait_service(cluster, 1)
         check_limits_and_usage(cluster, answers)
@@ -383,7 +414,6 @@ def test_the_disks_open(release, recorded, answers, machines, logs, cuts_power):
         check_saved_job(cluster, answers)
         check_tasks_continue(cluster, answers, "early")
 
-        cluster.wait_until(lambda: cluster.exec(1, "upgrade finalize", limit=HANG_S).status == 0, "finalized", HANG_S)
         shell(cluster, "seq 5000 > /data/new")
         if cuts_power:
             for action in (cluster.kill, cluster.power_on):
@@ -420,13 +450,13 @@ def test_the_history_alone_has_the_finished_jobs(recorded, answers, machines, lo
                          cpu=answers.get("cpu", "max"))
     try:
         wait_ready(cluster)
-        shell(cluster, "del --prefix .shoal/jobs/j/")
+        finalize(cluster)
+        shell(cluster, "job list; del --prefix .shoal/jobs/j/")
         for node in NODES:
             shell(cluster, "service stop jobs", node)
         cluster.wait_until(lambda: cluster.exec(1, "job list --state active --json", HANG_S).text.strip() == "[]",
                            "the tables have no jobs", HANG_S)
         check_answers(cluster, 1, printed)
-        cluster.wait_until(lambda: cluster.exec(1, "upgrade finalize", limit=HANG_S).status == 0, "finalized", HANG_S)
         shell(cluster, "until [ -e /data/.jobs/history/index/leaf-0 ]; do sleep 0.2; done")
         check_answers(cluster, 2, printed)
     finally:
@@ -490,6 +520,7 @@ def test_the_mirrored_disks_open(recorded: pathlib.Path, answers: Any, clocks: A
                          conf=[(0, "genesis = yes")], node_settings={"1": {"extra": clocks["1"]["extra"] + disk}})
     try:
         wait_ready(cluster, (1,))
+        finalize(cluster)
         if loses_log_disk:
             cluster.restart(1, blank_disk=True)
             wait_ready(cluster, (1,))
@@ -565,10 +596,9 @@ def test_the_site_opens(release: str, recorded: pathlib.Path, answers: Any, cloc
         wait_ready(cluster)
         assert level(cluster) == LEVELS[release]
         carol, dave = ([*ssh_with(recorded / f"site_keys/{name}_key", cluster, site), f"-l{name}"] for name in ("carol", "dave"))
-        check_answers(cluster, 3, site["printed"])
         check_share_of_the_tables(carol, dave)
 
-        cluster.wait_until(lambda: cluster.exec(1, "upgrade finalize", limit=HANG_S).status == 0, "finalized", HANG_S)
+        finalize(cluster)
         check_answers(cluster, 2, site["printed"])
         (tmp_path / "relay.sh").write_text(RELAY)
         cluster.copy_in(1, tmp_path / "relay.sh", "/tmp/relay.sh")
@@ -615,7 +645,7 @@ def test_the_encrypted_disks_open(recorded: pathlib.Path, answers: Any, clocks: 
         cluster.wait_until(lambda: [store["state"] for store in wait_healthy(cluster)["stores"]] == ["up"] * 3,
                            "node 3 has opened its disk", HANG_S)
         wait_ready(cluster)
-        cluster.wait_until(lambda: cluster.exec(1, "upgrade finalize", limit=HANG_S).status == 0, "finalized", HANG_S)
+        finalize(cluster)
         check_answers(cluster, 3, then["printed"])
         for node in NODES:
             assert json.loads(shell(cluster, "disk list --json", node))[0]["encryption"] == "encrypted"

@@ -1,4 +1,4 @@
-"""Three nodes of a release, which are then upgraded to this build."""
+"""Three nodes of the previous release, which are then upgraded to this build."""
 import contextlib
 import pathlib
 import tempfile
@@ -10,15 +10,17 @@ from limits import HANG_S
 from shoalcluster.client import Cluster
 
 TOP = pathlib.Path(__file__).resolve().parents[3]
+RELEASE, RELEASE_LEVEL = "0.8", 9
+RELEASE_BUILD = TOP / f"build/release-{RELEASE}/build"
 OLD, NEW = 1, 2
 
 
 @contextlib.contextmanager
-def released(version: str, **settings: Any) -> Iterator[Shell]:
+def released(**settings: Any) -> Iterator[Shell]:
     """A node that restarts boots this build."""
     with tempfile.TemporaryDirectory(prefix="shoal-t") as folder:
         link = pathlib.Path(folder, "boot")
-        link.symlink_to(TOP / f"build/release-{version}/build")
+        link.symlink_to(RELEASE_BUILD)
         cluster = Cluster.up(folder=f"{folder}/c", attached=True, accel="tcg", boot="pvh", build=str(link), **settings)
         try:
             shell = Shell(cluster)
@@ -39,9 +41,9 @@ def upgrade(shell: Shell, node: int) -> None:
 
 
 @contextlib.contextmanager
-def half_upgraded(version: str, first_command: str = "true") -> Iterator[Shell]:
+def half_upgraded(first_command: str = "true") -> Iterator[Shell]:
     """`first_command` runs while all nodes still have the release."""
-    with released(version) as shell:
+    with released() as shell:
         shell(first_command)
         upgrade(shell, NEW)
         yield shell

@@ -52,14 +52,6 @@ static err_t handle_connect(struct request *r, const struct jobs_connect_in *in,
     return scheduler_accept(classes, in->intent == JOB_INTENT_UPLOAD, &out->scheduler);
 }
 
-static err_t handle_output(struct request *r, const struct jobs_output_in *in, struct jobs_output_out *out)
-{
-    uint32_t classes = classes_of(in->authority);
-    if (!classes)
-        return E_NO_RIGHT;
-    return released_output(classes, in, out);
-}
-
 static err_t handle_runs(struct request *r, const struct jobs_runs_in *in, struct jobs_runs_out *out)
 {
     uint32_t classes = classes_of(in->authority);
@@ -197,7 +189,6 @@ static err_t offer(void)
 int main(void)
 {
     static const struct jobs_server handlers = {.connect = handle_connect,
-                                                .output = handle_output,
                                                 .runs = handle_runs,
                                                 .ending = handle_ending,
                                                 .samples = handle_samples,
@@ -228,7 +219,7 @@ int main(void)
                             .context = &sink};
     if (!err)
         err = os_server_bind(&server, job_server.output_events);
-    if (!err && (!thread_start(head_thread) || !thread_start(released_thread)))
+    if (!err && (!thread_start(head_thread) || !thread_start(import_thread)))
         err = E_NO_MEMORY;
     if (!err)
         err = os_serve(&server);

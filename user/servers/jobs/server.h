@@ -40,7 +40,7 @@ struct job_server {
 extern struct job_server job_server;
 
 enum runner_event { RUNNER_ALLOCATIONS = 1, RUNNER_NEW_SCHEDULER = 2, RUNNER_TASKS = 4 };
-enum scheduler_event { SCHEDULER_REGISTRATIONS = 1, SCHEDULER_TIMER = 2, SCHEDULER_HALTS = 4, SCHEDULER_HISTORY = 8 };
+enum scheduler_event { SCHEDULER_REGISTRATIONS = 1, SCHEDULER_TIMER = 2, SCHEDULER_HISTORY = 4 };
 enum output_event { OUTPUT_ROOM = 1 };
 
 /* threads.c: pause_ms() and election_win() block. */
@@ -73,6 +73,7 @@ static inline bool may_change(uint32_t classes, uint32_t job_classes)
 uint32_t format_level(void);
 /* E_NOT_FINALIZED: the cluster is below LEVEL_PREVIOUS_RELEASE, so no job may start. E_AGAIN: this node cannot tell. */
 err_t check_finalized(void);
+void await_finalized(void);
 void head_thread(void);
 /* For the scheduler: the nodes whose registrations have changed since the last call. False: any may have. */
 bool registrations_take_changed(struct node_set *changed_out);
@@ -86,10 +87,8 @@ bool standing_await_gap(void);
 /* False: there is no open connection for a client with these classes. */
 bool standing_copy(uint32_t classes, handle_t *connection_out);
 
-/* released.c */
-void released_thread(void);
-err_t released_output(uint32_t classes, const struct jobs_output_in *in, struct jobs_output_out *out);
-err_t released_sync(struct request *r, const struct scheduler_sync_in *in, struct scheduler_sync_out *out);
+/* import.c. It ends when the old job table has no waiting job. */
+void import_thread(void);
 
 /* balance.c */
 /* 0: the set is empty. */

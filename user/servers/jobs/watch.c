@@ -124,7 +124,7 @@ err_t check_finalized(void)
     return status.reason == CLUSTER_REASON_NOT_FINALIZED ? E_NOT_FINALIZED : E_OK;
 }
 
-static void await_finalized(void)
+void await_finalized(void)
 {
     for (uint32_t state;; pause_ms(RETRY_MS)) {
         (void)cluster_wait_state(job_server.cluster, DEADLINE_NEVER, CLUSTER_MEMBER, &state);
@@ -166,11 +166,7 @@ static void signal_changes(const struct watch *w)
     bool is_concerned = false;
     for (const struct cluster_change *change = change_after(w, NULL); change; change = change_after(w, change)) {
         const char *value = (const char *)(change + 1) + change->name_bytes;
-        const bool is_head = change->name_bytes == strlen(SCHED_HEAD_KEY); /* the keys of halts are longer */
-        if (is_head)
-            is_concerned |= sched_head_may_concern(value, change->value_bytes, job_server.node);
-        else
-            os_signal(job_server.scheduler_events, SCHEDULER_HALTS);
+        is_concerned |= sched_head_may_concern(value, change->value_bytes, job_server.node);
     }
     if (is_concerned && job_server.scheduler_node != job_server.node)
         os_signal(job_server.runner_events, RUNNER_ALLOCATIONS);
@@ -178,18 +174,16 @@ static void signal_changes(const struct watch *w)
 
 void head_thread(void)
 {
-    static struct watch w = {.watched = CLUSTER_WATCH_KEYS, .prefix = SCHED_WATCH_PREFIX};
+    static struct watch w = {.watched = CLUSTER_WATCH_KEYS, .prefix = SCHED_HEAD_KEY};
     await_finalized();
     await_first_job(&w);
     activate();
     for (;;) {
         if (standing_await_gap())
             w.revision = w.part = 0;
-        if (watch_next(&w)) {
+        if (watch_next(&w))
             signal_changes(&w);
-        } else {
+        else
             os_signal(job_server.runner_events, RUNNER_ALLOCATIONS);
-            os_signal(job_server.scheduler_events, SCHEDULER_HALTS);
-        }
     }
 }

@@ -27,19 +27,7 @@ uint64_t child_label(const struct child *c)
 {
     if (user_is_account(c->user))
         return (uint64_t)c->user << 32 | LABEL_USER_ROLE | LABEL_ACCOUNT | c->serial;
-    return c->job_fence << 32 | (c->user == OWNER_ADMIN ? 0 : LABEL_USER_ROLE) | c->serial;
-}
-
-/* One that an earlier process server started is known by half of its fence until the job is learned. */
-struct child *child_by_fence(uint64_t fence)
-{
-    for (uint32_t i = 0; i < server_state.end; i++) {
-        struct child *c = &server_state.children[i];
-        if (c->state != CHILD_FREE && c->job_fence &&
-            (c->job ? c->job_fence == fence : c->job_fence == (uint32_t)fence))
-            return c;
-    }
-    return NULL;
+    return (c->user == OWNER_ADMIN ? 0 : LABEL_USER_ROLE) | c->serial;
 }
 
 /* The node's number comes with joining the cluster; before, ids begin with 0. */
@@ -248,8 +236,7 @@ void child_drop_budget(struct child *c)
 
 bool child_is_wanted(const struct child *c)
 {
-    bool unreported = c->job_fence && !c->job; /* an earlier server's: whose job it was is not known yet */
-    return c->state != CHILD_ENDED || c->owned || c->keep || c->parent || unreported;
+    return c->state != CHILD_ENDED || c->owned || c->keep || c->parent;
 }
 
 static void forget(struct child *c)
@@ -261,7 +248,6 @@ static void forget(struct child *c)
     server_state.count--;
     while (server_state.end && server_state.children[server_state.end - 1].state == CHILD_FREE)
         server_state.end--;
-    jobs_try_again();
 }
 
 /* A root's Budget stays until its last descendant has ended. */
@@ -340,7 +326,6 @@ void child_ended(struct child *c, uint32_t cause, uint32_t code, uint64_t detail
     if (c->start_reply)
         control_start_reply(c->start_reply, cause == EXIT_MEMORY ? E_NO_MEMORY : E_INTERRUPTED, NULL);
     c->start_reply = HANDLE_NONE;
-    jobs_report(c, 3);
     waiters_tell(c);
     tracees_process_ended(c);
     family_ended(c);
@@ -374,8 +359,7 @@ static void check(struct child *c)
 {
     struct process_info info = {0};
     os_control(c->process, OP_PROCESS_INFO, (uint64_t)&info, 0, 0, 0);
-    if (!c->job)
-        memcpy(c->command, info.name, sizeof info.name);
+    memcpy(c->command, info.name, sizeof info.name);
     if (info.cause == EXIT_RUNNING)
         family_check_stop(c);
     else

@@ -21,12 +21,6 @@ static void on_notified(struct server *s, uint64_t bits)
         activity_sample();
     if (bits & BIT_SERVER_ENDED)
         flocks_sweep();
-    if (bits & BIT_PLACED)
-        jobs_placed();
-    if (bits & BIT_STOP) {
-        jobs_stop();
-        jobs_adopt();
-    }
 }
 
 static void on_closed(struct server *s, uint64_t badge)
@@ -84,7 +78,6 @@ _Noreturn void os_main(const struct startup *startup)
     server_state.jobs_budget = os_startup_handle(STARTUP_EXTRA);
     const uint32_t restarts = count_restarts(startup);
     serials_start(restarts);
-    server_state.restarted = restarts != 0;
     server_state.capacity = table_capacity();
     make_bundle();
     err_t err = os_create(os_budget(), OBJECT_ENDPOINT, 0, 0, 0, &server_state.endpoint);
@@ -107,7 +100,7 @@ _Noreturn void os_main(const struct startup *startup)
         err = os_publish_for_users("process", server_state.endpoint);
     if (!err)
         err = os_publish("process", server_state.endpoint);
-    jobs_start();
+    offers_start();
     if (!err)
         err = os_serve(&server);
     os_panic("process: %s", os_error_text(err));

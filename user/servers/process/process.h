@@ -24,9 +24,7 @@
 #define STRINGS_MAX      (STARTUP_BYTES_MAX - 4096u)
 #define BIT_CHILDREN     48u /* a child's end sets bit (its index modulo this) */
 #define BIT_SAMPLE       (1ull << 50)
-#define BIT_PLACED       (1ull << 51)
 #define BIT_SERVER_ENDED (1ull << 53)
-#define BIT_STOP         (1ull << 52)
 
 enum child_state {
     CHILD_FREE = 0,
@@ -52,9 +50,7 @@ struct child {
     uint32_t kernel_serial; /* of its Process, since it runs: what the tables of the cluster know it by */
     uint32_t cause, code;
     uint64_t detail;
-    uint64_t owner_node, job;
-    uint64_t job_fence; /* of its placement; its low half is in the Budget's label, for the next process server */
-    uint32_t job_instance;
+    uint64_t owner_node;
     uint64_t memory_bytes; /* its Budget */
     uint32_t priority;
     handle_t budget, process;
@@ -118,8 +114,7 @@ struct process_server_state {
     handle_t endpoint, notification, jobs_budget, bundle_memory;
     struct bundle_tree bundle;
     uint32_t node;
-    uint64_t started; /* entries made so far */
-    bool restarted;
+    uint64_t started;    /* entries made so far */
     uint32_t capacity;   /* scales with memory */
     uint32_t count, end; /* of children in use; none is at `end` or above */
     struct child children[CHILDREN_MAX];
@@ -192,8 +187,6 @@ void children_check(uint64_t bits);
 void child_check_soon(const struct child *c);
 /* The label of its Budget below `jobs`. */
 uint64_t child_label(const struct child *c);
-/* The child of a placement, by its fence. */
-struct child *child_by_fence(uint64_t fence);
 
 /* saved.c. Of a task's first process, also after its end; else 0. */
 uint64_t child_share(const struct child *first);
@@ -362,13 +355,8 @@ err_t parent_waiter_add(struct child *parent, struct request *r, const struct pr
 void parent_waiters_retry(struct child *parent);
 void waiters_drop_cancelled(void);
 
-/* jobs.c: placements of the cluster, and reports on them. */
-void jobs_start(void);
-void jobs_placed(void);
-void jobs_stop(void);
-void jobs_adopt(void);     /* children of an earlier process server that are jobs */
-void jobs_try_again(void); /* there is room for a child again: a placement may wait for it */
-void jobs_report(const struct child *c, uint32_t state);
+/* offers.c */
+void offers_start(void);
 
 extern const struct process_server process_handlers;
 extern const struct control_server control_handlers;

@@ -102,9 +102,7 @@ static void recover_one(handle_t budget, uint64_t label, struct child *root)
     if (root)
         root->members++;
     struct sys_result first = os_control(budget, OP_BUDGET_PROCESS, 0, 0, 0, 0);
-    if (!first.err && restore(c, (handle_t)first.value))
-        c->job_fence = label & LABEL_ACCOUNT ? 0 : label >> 32;
-    else if (!first.err)
+    if (!first.err && !restore(c, (handle_t)first.value))
         os_handle_close((handle_t)first.value);
     if (c->root || c->state == CHILD_ENDED)
         recover_below(budget, c);

@@ -60,10 +60,9 @@ static void fill_row(const struct child *c, struct process_row *row)
                                 .cause = c->cause,
                                 .code = c->code,
                                 .threads = info.threads,
-                                .owner_node = (uint32_t)c->owner_node,
-                                .job = c->job};
+                                .owner_node = (uint32_t)c->owner_node};
     memcpy(row->command, c->command, sizeof row->command);
-    if (c->state == CHILD_RUNNING && !c->job) /* exec changes the name */
+    if (c->state == CHILD_RUNNING) /* exec changes the name */
         memcpy(row->command, info.name, sizeof info.name);
     if (c->state == CHILD_RUNNING)
         row->code = c->stop_signal;

@@ -27,9 +27,8 @@
 #define SCHED_RECORD_BYTES  64u
 /* Part of every batch. It has the mask of the nodes whose allocations changed, so nodes watch this key alone. */
 #define SCHED_HEAD_KEY SCHED_KEY_PREFIX "head"
-/* Requests to stop a job, which the kernel writes for cluster.job_kill. One watch covers them and the head. */
-#define SCHED_HALT_PREFIX  SCHED_KEY_PREFIX "h/"
-#define SCHED_WATCH_PREFIX SCHED_KEY_PREFIX "h"
+/* Requests to stop a job, which the kernel of release 0.2 wrote. A scheduler carries them out when it loads. */
+#define SCHED_HALT_PREFIX SCHED_KEY_PREFIX "h/"
 
 struct sched_record {
     char key[SCHED_KEY_MAX];

@@ -66,16 +66,14 @@ enum tables_event_kind {
     TABLES_EVENT_GRANTED = 1,    /* a queued request now holds its lock: node, process_id, ticket, fence */
     TABLES_EVENT_LOST = 2,       /* a request ended with its process or node, or was taken from it: same fields */
     TABLES_EVENT_NODE_ENDED = 3, /* the lease of (node, boot) ended */
-    TABLES_EVENT_PLACED = 4,     /* job, instance are placed on node */
-    TABLES_EVENT_JOB_KILLED = 5, /* instance of job on node is to end */
     TABLES_EVENT_NAME_GONE = 6   /* the name whose export is `ticket` on node was taken out */
 };
 
 struct tables_event {
     enum tables_event_kind kind;
-    uint32_t node, instance;
+    uint32_t node;
     uint64_t boot[2];
-    uint64_t process_id, ticket, fence, job;
+    uint64_t process_id, ticket, fence;
 };
 
 /* Called from inside tables_apply(), in the order things happened. It must not call into the tables. */

@@ -146,7 +146,7 @@ static int load_keys(struct restore *r, FILE *file, const struct backup_summary 
     if (error)
         return fail("the restore is incomplete: %s. Remove the cause and repeat it with --force", error);
     printf("restored %llu keys of revision %llu\n", (unsigned long long)s->keys, (unsigned long long)s->revision);
-    puts("Locks, sessions, ephemeral keys, service names and jobs of cluster.job_submit are not restored.");
+    puts("Locks, sessions, ephemeral keys and service names are not restored.");
     if (r->has_jobs)
         printf("Unfinished jobs continue.%s\n",
                file ? " Their inputs and logs are in /data/.jobs, which is not part of this backup." : "");

@@ -1,30 +1,16 @@
-/* `placements` and `kill --job`. They cover the scheduler's jobs, and those that programs submit to the kernel's own
- * table with cluster.job_submit. */
+/* `placements` and `kill --job`. */
 #include <jobs/ending.h>
-#include <unistd.h>
 
 #include "jobs.h"
 
-#define KILL_WAIT_MS 10000u
-#define PATIENCE_MS  60000u /* for an election */
+struct placement {
+    uint64_t job, process_id;
+    uint32_t instance, node, state, cause, code;
+    bool stopping;
+    char command[64], why[64];
+};
 
-static err_t each_kernel_row(uint64_t job, void (*visit)(const struct cluster_job *row, void *context), void *context)
-{
-    struct cluster_job rows[CLUSTER_JOB_TABLE_ROWS_MAX / sizeof(struct cluster_job)];
-    for (uint32_t instance = 0, bytes;;) {
-        err_t err = cluster_job_table(os_startup_handle(STARTUP_CLUSTER), os_deadline_ms(PATIENCE_MS), job, instance,
-                                      rows, sizeof rows, &bytes);
-        if (err || !bytes)
-            return err;
-        for (uint32_t i = 0; i < bytes / sizeof rows[0]; i++) {
-            visit(&rows[i], context);
-            job = rows[i].job;
-            instance = rows[i].instance + 1;
-        }
-    }
-}
-
-static const char *state_text(const struct cluster_job *row)
+static const char *state_text(const struct placement *row)
 {
     static const char *const states[] = {"waiting", "placed", "running"};
     if (row->state < TASK_ENDED)
@@ -36,7 +22,7 @@ static const char *state_text(const struct cluster_job *row)
     return row->cause == EXIT_EXITED ? "ended" : "failed";
 }
 
-static void print_row(const struct cluster_job *row, void *json)
+static void print_row(const struct placement *row, void *json)
 {
     char status[12] = "-";
     bool known = row->state < TASK_ENDED || row->cause != EXIT_NODE_LOST;
@@ -72,13 +58,13 @@ static void print_task(const struct task_row *task, void *context)
 {
     const struct listing *listing = context;
     char why[CONTROL_TEXT_BYTES];
-    struct cluster_job row = {.job = task->job,
-                              .instance = task->rank,
-                              .node = task->node,
-                              .state = task->state,
-                              .cause = task->cause,
-                              .stopping = task->stop && task->state != TASK_WAITING,
-                              .process_id = task->process_id};
+    struct placement row = {.job = task->job,
+                            .instance = task->rank,
+                            .node = task->node,
+                            .state = task->state,
+                            .cause = task->cause,
+                            .stopping = task->stop && task->state != TASK_WAITING,
+                            .process_id = task->process_id};
     if (task->state == TASK_ENDED)
         row.code = task->cause == EXIT_KILLED ? ending_plain_code(task->cause, task->code)
                                               : (uint32_t)control_task_status(task);
@@ -95,7 +81,7 @@ static void print_job(const struct job_row *job, void *context)
         listing->err = control_tasks_each(control(), job->id, print_task, listing);
     if (!control_job_pending(job))
         return;
-    struct cluster_job rest = {.job = job->id, .instance = job->count - 1};
+    struct placement rest = {.job = job->id, .instance = job->count - 1};
     snprintf(rest.command, sizeof rest.command, "%s", job->command);
     snprintf(rest.why, sizeof rest.why, "%u pending: %s", control_job_pending(job), job->reason);
     print_row(&rest, listing->json);
@@ -115,9 +101,7 @@ int jobs_run(int argc, char **argv)
         json_array(&j, NULL);
     else
         puts("JOB          NODE STATE    STATUS PROCESS    COMMAND                          WHY");
-    err_t err = each_kernel_row(0, print_row, listing.json);
-    if (!err)
-        err = control_jobs_each(control(), print_job, &listing);
+    err_t err = control_jobs_each(control(), print_job, &listing);
     if (listing.json)
         json_end(&j);
     if (!err && listing.err != E_NOT_FOUND)
@@ -125,47 +109,14 @@ int jobs_run(int argc, char **argv)
     return err ? fail("%s", words_for(err)) : 0;
 }
 
-static void count_kernel_row(const struct cluster_job *row, void *context)
-{
-    struct job_row *job = context;
-    if (row->job != job->id)
-        return;
-    job->count++;
-    if (row->state != TASK_ENDED)
-        job->running++;
-    if (row->state == TASK_ENDED && row->cause == EXIT_KILLED)
-        job->cancelled++;
-    if (row->state == TASK_ENDED && row->cause == EXIT_NODE_LOST)
-        job->lost++;
-}
-
-static err_t kill_kernel_job(struct job_row *job)
-{
-    err_t err = cluster_job_kill(os_startup_handle(STARTUP_CLUSTER), os_deadline_ms(PATIENCE_MS), job->id);
-    for (uint64_t deadline = os_deadline_ms(KILL_WAIT_MS); !err; usleep(100000)) {
-        *job = (struct job_row){.id = job->id};
-        err = each_kernel_row(job->id, count_kernel_row, job);
-        if (!job->running || os_deadline_ms(0) >= deadline)
-            break;
-    }
-    return err;
-}
-
-/* Both tables can have the id. An unfinished job of the scheduler comes first. */
 static int kill_job(const char *word)
 {
-    struct job_row job = {0}, kernel_job = {.id = sched_job_id(word)};
-    err_t err = control_job_find(control(), word, &job);
-    if (!err && control_job_is_finished(&job) && kernel_job.id)
-        (void)each_kernel_row(kernel_job.id, count_kernel_row, &kernel_job);
-    if (err == E_NOT_FOUND || kernel_job.running) {
-        job = kernel_job;
-        err = kill_kernel_job(&job);
-    } else if (!err && stop_and_await(&job)) {
-        return 1;
-    }
+    struct job_row job;
+    const err_t err = control_job_find(control(), word, &job);
     if (err)
         return fail("job %s: %s", word, err == E_NOT_FOUND ? "no such job; `job list` lists them" : words_for(err));
+    if (stop_and_await(&job))
+        return 1;
     printf("job %s: %u killed, %u had ended", word, job.cancelled, job.count - job.cancelled - job.lost - job.running);
     if (job.lost)
         printf(", %u lost (outcome unknown)", job.lost);

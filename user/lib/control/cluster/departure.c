@@ -110,8 +110,8 @@ static err_t release_before_finalize(struct control *c, uint32_t node)
     const bool is_ready = row && row->joined;
     free(versions.rows);
     if (err || is_ready)
-        return control_fail(c, E_CONFLICT, "node %u is up; run `upgrade finalize` first, so that its data can be copied",
-                            node);
+        return control_fail(c, E_CONFLICT,
+                            "node %u is up; run `upgrade finalize` first, so that its data can be copied", node);
     control_warn(c, "node %u: keep its disks until `fs status` shows a healthy /data after `upgrade finalize`", node);
     return E_OK;
 }

@@ -334,22 +334,6 @@ static err_t make_update(struct control *c, const struct job_summary *job, const
     return make(c, job, &old.spec, draft, directory, out);
 }
 
-err_t control_submission_verbatim(struct control *c, const struct sched_draft *draft, struct control_submission **out)
-{
-    struct control_submission *s = *out = calloc(1, sizeof *s);
-    if (!s)
-        return control_fail(c, E_NO_MEMORY, "out of memory");
-    s->control = c;
-    control_draft_init(&s->draft);
-    if (!sched_draft_copy(&s->draft, &draft->spec)) {
-        control_submission_free(s);
-        *out = NULL;
-        return control_fail(c, E_NO_MEMORY, "out of memory");
-    }
-    s->draft.spec.token = new_token(s);
-    return E_OK;
-}
-
 const struct sched_spec *control_submission_spec(const struct control_submission *s)
 {
     return &s->draft.spec;

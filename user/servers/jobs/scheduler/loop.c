@@ -132,13 +132,11 @@ static void on_notified(struct server *s, uint64_t events)
         waiters_check(true);
         barriers_answer(false, true);
     }
-    if (!(events & (SCHEDULER_REGISTRATIONS | SCHEDULER_TIMER | SCHEDULER_HALTS | SCHEDULER_HISTORY)))
+    if (!(events & (SCHEDULER_REGISTRATIONS | SCHEDULER_TIMER | SCHEDULER_HISTORY)))
         return;
     change_begin();
     if (events & SCHEDULER_REGISTRATIONS)
         (void)tables_read_registrations();
-    if (events & SCHEDULER_HALTS)
-        tables_read_halts();
     if (events & SCHEDULER_HISTORY)
         history_written();
     sweep_expire();

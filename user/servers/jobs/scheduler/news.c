@@ -76,8 +76,7 @@ static bool note_load(const struct scheduler_news_in *in)
     return has_room;
 }
 
-err_t news_exchange(struct request *r, const struct scheduler_news_in *in, struct scheduler_news_out *out,
-                    bool may_wait)
+err_t handle_news(struct request *r, const struct scheduler_news_in *in, struct scheduler_news_out *out)
 {
     err_t err = E_OK;
     if (!(r->badge & CLUSTER_MAY_SERVE))
@@ -87,7 +86,7 @@ err_t news_exchange(struct request *r, const struct scheduler_news_in *in, struc
     if (!sched_add_node(sched, in->node))
         return E_NO_MEMORY;
     if (note_load(in) || in->news_length) {
-        if (may_wait && (waiting || now_ns() / 1000000 < next_pass_ms))
+        if (waiting || now_ns() / 1000000 < next_pass_ms)
             return keep_waiting(r, in);
         change_begin();
         apply(in);
@@ -95,11 +94,6 @@ err_t news_exchange(struct request *r, const struct scheduler_news_in *in, struc
     }
     answer(in, out);
     return err;
-}
-
-err_t handle_news(struct request *r, const struct scheduler_news_in *in, struct scheduler_news_out *out)
-{
-    return news_exchange(r, in, out, true);
 }
 
 uint64_t news_due_ms(void)

@@ -380,7 +380,6 @@ const struct scheduler_server scheduler_handlers = {
     .nodes = handle_nodes,
     .all_nodes = handle_all_nodes,
     .label = handle_label,
-    .sync = released_sync,
     .news = handle_news,
     .briefs = handle_briefs,
     .queue = handle_queue,

@@ -43,7 +43,6 @@ err_t tables_commit(void *fence, const struct sched_record *records, uint32_t co
 /* Visits the records with a prefix in key order. */
 void tables_each_record(const char *prefix, void (*visit)(const char *key, const void *value, uint32_t bytes));
 void tables_load(void);
-void tables_read_halts(void);
 void tables_read_members(void);
 /* Those that have changed, and after tables_load() all. False: a node that is up has not registered. */
 bool tables_read_registrations(void);
@@ -71,9 +70,6 @@ void mail_recount(void);
 
 /* news.c */
 err_t handle_news(struct request *r, const struct scheduler_news_in *in, struct scheduler_news_out *out);
-/* Only with `may_wait` can it return REPLY_LATER. */
-err_t news_exchange(struct request *r, const struct scheduler_news_in *in, struct scheduler_news_out *out,
-                    bool may_wait);
 /* When the reports that wait are to get their pass. */
 uint64_t news_due_ms(void);
 /* As change_end(), together with those reports, which it answers. */

@@ -5,8 +5,6 @@
 
 #include "scheduler.h"
 
-#define KERNEL_IDS 1000000000u
-
 static_assert(SCHED_BATCH_RECORDS + 1 <= TXN_STEPS_MAX && SCHED_BATCH_BYTES + SCHED_RECORD_BYTES <= TXN_BYTES_MAX &&
                   sizeof(struct txn_step) + SCHED_KEY_MAX + 7 <= SCHED_RECORD_BYTES,
               "a batch and the fence check fit one transaction");
@@ -80,28 +78,9 @@ static void load_record(const char *key, const void *value, uint32_t bytes)
         server_restart("out of memory");
 }
 
-/* Jobs of cluster.job_submit are in the kernel's own table, and get ids from KERNEL_IDS on. The scheduler skips the
- * lower ids that such jobs got before, or still get until an upgrade from release 0.1 is finalized. */
-static void separate_job_ids(void)
-{
-    static bool raised;
-    struct cluster_job rows[CLUSTER_JOB_TABLE_ROWS_MAX / sizeof(struct cluster_job)];
-    uint32_t bytes;
-    raised = raised || !cluster_raise_counters(job_server.cluster, DEADLINE_NEVER, 0, 0, KERNEL_IDS - 1);
-    while (!cluster_job_table(job_server.cluster, DEADLINE_NEVER, sched->last_id + 1, 0, rows, sizeof rows, &bytes) &&
-           bytes && rows[0].job < KERNEL_IDS)
-        for (uint32_t i = 0; i < bytes / sizeof rows[0] && rows[i].job < KERNEL_IDS; i++)
-            sched->last_id = rows[i].job;
-}
-
 static void halt(const char *key, const void *value, uint32_t bytes)
 {
     sched_halt(sched, key);
-}
-
-void tables_read_halts(void)
-{
-    tables_each_record(SCHED_HALT_PREFIX, halt);
 }
 
 void tables_load(void)
@@ -109,9 +88,8 @@ void tables_load(void)
     sched_clear(sched);
     has_registrations = false;
     tables_each_record(SCHED_KEY_PREFIX, load_record);
-    separate_job_ids();
     sched_loaded(sched);
-    tables_read_halts();
+    tables_each_record(SCHED_HALT_PREFIX, halt);
 }
 
 static void note_member(const struct cluster_node *member, void *absent)

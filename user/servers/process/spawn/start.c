@@ -37,7 +37,6 @@ void preparation_free(struct child *c)
         spare = p;
     preparation_count--;
     c->preparation = NULL;
-    jobs_try_again();
 }
 
 bool bundle_image(const char *path, struct image *image_out)
@@ -122,7 +121,6 @@ err_t child_start(struct child *c, const struct image *image)
     group_listen(c);
     (void)os_load_run(&loaded); /* fails only if its tree was just killed, which the watch reports */
     os_handle_close(loaded.thread);
-    jobs_report(c, 2);
     return E_OK;
 }
 

@@ -24,8 +24,6 @@ struct control_submission;
 /* Relative paths start at `directory`. */
 err_t control_submission_make(struct control *c, const struct sched_draft *draft, const char *directory,
                               struct control_submission **out);
-/* The same for a draft with a name, whose command is taken as it is. It opens no file. */
-err_t control_submission_verbatim(struct control *c, const struct sched_draft *draft, struct control_submission **out);
 const struct sched_spec *control_submission_spec(const struct control_submission *s);
 void control_submission_free(struct control_submission *s);
 
