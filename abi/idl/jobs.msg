@@ -7,15 +7,6 @@ op connect 1 "A connection to the scheduler if it runs here, else the node to as
   out optional handle scheduler
   fail E_AGAIN, E_NOT_FOUND, E_NO_RIGHT
 
-op output 2 "Output of an allocation on this node, from `offset` or from the oldest byte that is kept. start: the offset of `data`"
-  in  u64 job
-  in  u32 allocation
-  in  u64 offset
-  in  handle authority
-  out u64 start
-  out bytes data[3900]
-  fail E_NOT_FOUND, E_NO_RIGHT
-
 op balance 3 "Choose among equally good nodes (bit n-1: node n) for a foreground program, so that concurrent callers spread out"
   in  u64 nodes
   out u32 node

@@ -48,18 +48,7 @@ op label 11 "Set (KEY=VALUE) or remove (KEY-) a node's label"
   out string refusal[255]
   fail E_NO_RIGHT
 
-op sync 12 "For job servers: commit struct task_report rows, and get the struct task_row of the node's allocations that changed after `position`. Positions start at 0 on each connection. `spec` is that of the job in the first row, if it fits"
-  in  u32 node
-  in  u64 fence
-  in  u64 position
-  in  bytes reports[3840]
-  out u64 next
-  out bool more
-  out bytes rows[2800]
-  out bytes spec[1024]
-  fail E_NO_RIGHT, E_FULL
-
-op news 20 "As `sync`, with struct task_news rows and the node's measurements: the memory that its tasks use or could use, and whether they keep its CPUs busy"
+op news 20 "For job servers: commit struct task_news rows, and get the struct task_row of the node's allocations that changed after `position`. Positions start at 0 on each connection. `spec` is that of the job in the first row, if it fits. The node also tells the memory that its tasks use or could use, and whether they keep its CPUs busy"
   in  u32 node
   in  u64 fence
   in  u64 position

@@ -344,7 +344,6 @@ static void test_a_damaged_manifest(void)
 
 static void test_a_full_quota_is_named_and_costs_no_output(void)
 {
-    cluster->level = LEVEL_MEMBERS;
     const uint64_t job = submit_as(ACCOUNT(1), MOVABLE "\nnodes = 1", NULL);
     AWAIT(processes.written > BYTES / 10);
     suspend(job);

@@ -234,10 +234,9 @@ static void moves_step(struct sched_job *unused)
     node_work(draw_node());
 }
 
-#define scheduler_sync scheduler_news
-#define moves_direct   moves_step
-#define moves_reach    moves_step
-#define moves_barrier  moves_step
+#define moves_direct  moves_step
+#define moves_reach   moves_step
+#define moves_barrier moves_step
 
 /* ---- messages that change no job ---- */
 

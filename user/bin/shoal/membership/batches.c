@@ -211,9 +211,7 @@ static int reboot_idle(struct batch *b, struct node_set *idle)
         err_t err = E_NOT_DELIVERED;
         if (can_reboot(r, node))
             err = cluster_reboot(shoal_cluster(), SHOAL_NEVER, node);
-        if (err == E_NOT_SUPPORTED) {
-            printf("node %u: release 0.1 cannot be rebooted remotely; reboot it now\n", node);
-        } else if (err == E_NOT_DELIVERED) {
+        if (err == E_NOT_DELIVERED) {
             node_set_add(&left_out, node);
             skip(r, node);
         } else if (err) {

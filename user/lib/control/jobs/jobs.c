@@ -225,17 +225,6 @@ err_t control_jobs_each(struct control *c, control_job_visit *visit, void *conte
     }
 }
 
-err_t control_job_next(struct control *c, uint64_t after, struct job_row *job_out)
-{
-    struct job_row rows[SCHEDULER_LIST_ROWS_MAX / sizeof(struct job_row)];
-    uint32_t bytes = 0;
-    TRY(SCHEDULER_CALL(c, list, after, rows, sizeof rows, &bytes));
-    if (!bytes)
-        return control_fail(c, E_NOT_FOUND, "there are no more jobs");
-    *job_out = rows[0];
-    return E_OK;
-}
-
 err_t table_summaries_each(struct control *c, control_summary_visit *visit, void *context)
 {
     struct job_summary rows[SCHEDULER_SUMMARIES_ROWS_MAX / sizeof(struct job_summary)];

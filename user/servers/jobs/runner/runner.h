@@ -67,12 +67,12 @@ struct local_job {
     uint8_t encoded[JOB_SPEC_MAX];
 };
 
-/* The specification that came with an answer to scheduler.sync. */
+/* The specification that came with an answer to scheduler.news. */
 struct offered_spec {
     uint64_t job;
     uint32_t version;
     uint32_t bytes; /* 0: none */
-    uint8_t encoded[SCHEDULER_SYNC_SPEC_MAX];
+    uint8_t encoded[SCHEDULER_NEWS_SPEC_MAX];
 };
 
 /* The output of a task that is not stored yet. */

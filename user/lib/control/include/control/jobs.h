@@ -22,8 +22,6 @@ err_t control_job_refresh(struct control *c, struct job_row *job, uint32_t wait_
 err_t control_job_wait(struct control *c, struct job_row *job, uint64_t deadline);
 /* Only the jobs in the tables: all unfinished ones, and those that finished last. */
 err_t control_jobs_each(struct control *c, control_job_visit *visit, void *context);
-/* The job with the lowest id above `after` that the scheduler still holds. E_NOT_FOUND: there is none. */
-err_t control_job_next(struct control *c, uint64_t after, struct job_row *job_out);
 /* Only the tasks that the scheduler holds, from a rank on. */
 err_t control_tasks_from(struct control *c, uint64_t job, uint32_t first, control_task_visit *visit, void *context);
 err_t control_tasks_each(struct control *c, uint64_t job, control_task_visit *visit, void *context);

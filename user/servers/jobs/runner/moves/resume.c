@@ -319,8 +319,8 @@ static const char *loss_text(const struct task *task)
     return row->cause == EXIT_MEMORY ? "its node ran out of memory" : "it was lost";
 }
 
-/* After an attempt that had no checkpoint. `resumes`: the scheduler counts the next one only at MOVE_RESUMED. */
-static bool start_again(struct task *task, const char *item, bool resumes, struct spawn_end *end_out)
+/* After an attempt that had no checkpoint. The scheduler counts the next one only at MOVE_RESUMED. */
+static bool start_again(struct task *task, const char *item, struct spawn_end *end_out)
 {
     char reason[MOVE_REASON_MAX + 1];
     struct move_row row;
@@ -328,14 +328,14 @@ static bool start_again(struct task *task, const char *item, bool resumes, struc
     if (task->keeping.reached & 1u << REACH_UNJOURNALED)
         return lose_attempt(task, LOSS_UNJOURNALED, "its changes to " STORE_MOUNT " or an NFS mount were not recorded",
                             end_out);
-    if (resumes && !task_is_member(task))
+    if (!task_is_member(task))
         task->row.attempt++;
     int status = MOVER_FAILED;
     for (uint32_t tries = 0; status == MOVER_FAILED && tries < UNDO_TRIES; tries++)
         status = undo_attempt(task, item, reason);
     if (status)
         return fail_to_go_back(task, status, reason, end_out);
-    if (resumes && !commit_resumption(task, 0, &row))
+    if (!commit_resumption(task, 0, &row))
         return false;
     if (keeps_journals(task))
         output_note(task, "starts from the beginning: %s before its first checkpoint", loss_text(task));
@@ -359,7 +359,7 @@ static bool resume(struct task *task, const char *item, struct spawn_end *end_ou
     if (!move_step(task, MOVE_QUERY, 0, "", &row))
         return false;
     if (!row.checkpoint)
-        return start_again(task, item, true, end_out);
+        return start_again(task, item, end_out);
     uint64_t number = row.checkpoint;
     int status = restore(task, item, number, row.exact, reason);
     const bool falls_back = gives_way(task, &row, status);
@@ -380,15 +380,6 @@ static bool resume(struct task *task, const char *item, struct spawn_end *end_ou
     return true;
 }
 
-/* Below LEVEL_RECOVERY, the scheduler resumes no task without a checkpoint. */
-static bool follows_a_loss(const struct task *task)
-{
-    const struct task_row *row = &task->row;
-    const bool was_evicted = row->cause == EXIT_MEMORY && row->code == EXIT_MEMORY_NODE;
-    return task->job->spec.checkpoint_ms && !task_is_member(task) &&
-           (row->cause == EXIT_NODE_LOST || row->cause == TASK_NOT_SAVED || was_evicted);
-}
-
 bool movable_start(struct task *task, const char *item, struct spawn_end *end_out)
 {
     bool runs;
@@ -402,8 +393,6 @@ bool movable_start(struct task *task, const char *item, struct spawn_end *end_ou
         runs = direct_receive(task, item);
     else if (resumes)
         runs = resume(task, item, end_out);
-    else if (follows_a_loss(task))
-        runs = start_again(task, item, false, end_out);
     else
         runs = start_afresh(task, item, end_out);
     task->keeping.started_at = now_ns();
