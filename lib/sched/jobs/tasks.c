@@ -283,7 +283,7 @@ static void still_running(struct sched *s, struct sched_task *task, const struct
         task->ready_ms = s->now_ms;
     if (news->memory_bytes > task->job->estimate_bytes)
         task->job->estimate_bytes = news->memory_bytes;
-    /* Only a small job stores its starts, for cluster.job_list. Nodes report the others again to the next scheduler. */
+    /* Only a small job stores its starts. Nodes report the others again to the next scheduler. */
     if (health_changes || (starts && task->job->count <= SCHED_SMALL_JOB))
         store_task(s, task);
 }

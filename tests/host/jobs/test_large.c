@@ -1,4 +1,5 @@
 /* Large jobs from the client to the task and the history. */
+#include "../../../user/lib/control/private.h"
 #include "machine.h"
 
 #include <control/submit.h>
@@ -149,12 +150,16 @@ static void test_full_tables_keep_no_part(void)
 
 static void test_a_client_sends_it_again_after_a_lost_commit(void)
 {
-    struct control_submission *s;
+    struct control_submission *s = calloc(1, sizeof *s);
     uint64_t job;
     describe("task 0 0 0", 200);
+    s->control = &admin;
+    control_draft_init(&s->draft);
+    CHECK(sched_draft_copy(&s->draft, &draft.spec));
+    s->draft.spec.token = 1;
     finish(submit("command = true"), JOB_SUCCEEDED);
     cluster->unknown_commits = 1;
-    CHECK(!control_submission_verbatim(&admin, &draft, &s) && !control_submit(&admin, s, &job));
+    CHECK_EQUAL(control_submit(&admin, s, &job), E_OK);
     control_submission_free(s);
     finish(job, JOB_SUCCEEDED);
     check_inputs(job);
