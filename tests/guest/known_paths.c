@@ -1,6 +1,6 @@
 /* known_paths [STOP]: checks what a program learns about its image without a message against the server's answers,
  * which relative paths get. It needs /many/file-number-N with the text N, and /app/random. With STOP it goes on reading
- * one file of the image until that path exists. With --ask it only says whether the server offers its table.
+ * one file of the image until that path exists.
  * With --full it only forks in a layer that has all the open files that it may have. */
 #define _GNU_SOURCE
 #include <err.h>
@@ -296,11 +296,6 @@ static void watch_sees_reads(void)
 
 int main(int count, char **words)
 {
-    if (count > 1 && !strcmp(words[1], "--ask")) {
-        const err_t refusal =
-            images_known_paths(shoal_root(), DEADLINE_NEVER, NULL, NULL, NULL, NULL, got, sizeof got, NULL);
-        return puts(refusal ? "refused" : "offered") < 0;
-    }
     root = open("/", O_RDONLY | O_DIRECTORY);
     if (count > 1 && !strcmp(words[1], "--full")) {
         fork_in_a_full_layer();
