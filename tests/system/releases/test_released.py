@@ -152,6 +152,17 @@ def check_tasks_continue(cluster, answers, prefix):
         assert shell(cluster, f"cd /data/ledgers && cmp input {name}.copy && cat {name}.made") == "made\n", name
 
 
+def check_program_starts_or_is_refused(cluster, release, answers):
+    """Without arguments, the release's build of ledger.c fails its first assertion."""
+    if "tasks" not in answers:
+        return
+    result = cluster.exec(1, "/data/ledgers/ledger", HANG_S)
+    if LEVELS[release] >= LEVELS["0.7"]:
+        assert "argc == 3" in result.text
+    else:
+        assert (result.status, result.text) == (126, "/data/ledgers/ledger: built for Shoal 0.6 or earlier; rebuild it\n")
+
+
 def check_members_continue(cluster: Cluster, answers: Any) -> None:
     """The jobs run tests/upgrade/pair.c on two nodes. The lost one had written its second part since its checkpoint."""
     if "members" not in answers:  # before release 0.8
@@ -413,6 +424,7 @@ def test_the_disks_open(release, recorded, answers, machines, logs, cuts_power):
         check_account_and_events(cluster, recorded, answers)
         check_saved_job(cluster, answers)
         check_tasks_continue(cluster, answers, "early")
+        check_program_starts_or_is_refused(cluster, release, answers)
 
         shell(cluster, "seq 5000 > /data/new")
         if cuts_power:

@@ -105,7 +105,7 @@ int file_read_at(int fd, void *to, size_t bytes, uint64_t offset)
 
 /* mover save|restore|begin|undo TASK NUMBER BASE OWNER RAN_MS OPTIONS SCRATCH MEMBERS ALLOCATION. A restore's BASE is
  * the number of its journal. For `begin` and `undo`, NUMBER is that, and BASE is the attempt. OPTIONS is a word of
- * letters, followed by the cluster's format level. */
+ * letters. */
 int main(int argc, char **argv)
 {
     mover.authority = os_startup_handle(STARTUP_SYSTEM);
@@ -125,7 +125,6 @@ int main(int argc, char **argv)
     mover.has_frozen_execs = strchr(argv[7], 'x');
     mover.is_exact = strchr(argv[7], 'e');
     mover.has_reached_outside = strchr(argv[7], 'w');
-    mover.level = (uint32_t)strtoul(argv[7] + strcspn(argv[7], "0123456789"), NULL, 10);
     mover.members = (uint32_t)strtoul(argv[9], NULL, 10);
     mover.allocation = (uint32_t)strtoul(argv[10], NULL, 10);
     if (strchr(argv[7], 'a'))

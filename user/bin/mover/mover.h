@@ -4,7 +4,6 @@
 #pragma once
 
 #include <base/hash_table.h>
-#include <base/levels.h>
 #include <jobs/checkpoint.h>
 #include <os/capture.h>
 #include <os/log.h>
@@ -29,7 +28,6 @@ struct mover {
     const char *scratch;
     bool journaled, stays_frozen, force, is_exact;
     bool has_frozen_execs;  /* commands of `job exec`, which share its layer */
-    uint32_t level;         /* the cluster's format level: every node knows its records */
     bool has_files;         /* of a new checkpoint, which a failure removes */
     bool has_given_journal; /* to the task, so that one stays */
     handle_t authority, control;

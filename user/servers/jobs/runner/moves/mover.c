@@ -121,7 +121,7 @@ int mover_run(struct task *task, const char *action, uint64_t number, uint64_t b
     struct ends own = {0}, its = {0};
     struct spawned mover;
     ASSERT(task->process.control && task->job->spec.undo < sizeof undo_options);
-    snprintf(all_options, sizeof all_options, "%s%c%u", options, undo_options[task->job->spec.undo], format_level());
+    snprintf(all_options, sizeof all_options, "%s%c", options, undo_options[task->job->spec.undo]);
     for (size_t i = 0; i < sizeof values / sizeof *values; i++)
         snprintf(words[i], sizeof words[i], "%llu", (unsigned long long)values[i]);
     err_t err = names_pipe(node_names(), DEADLINE_NEVER, &own.output, &its.output);
