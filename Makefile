@@ -14,7 +14,7 @@ $(patsubst %.d,%.o,$(filter %.d,$(MAKEFILE_LIST))): $(FLAGS)
 
 .PHONY: help
 help:
-	@echo 'make run        set up, build, boot three QEMU nodes and open the cluster shell  (N= BOOT= MEM= SMP=)'
+	@echo 'make run        set up, build, boot three QEMU nodes and open the cluster shell  (N= BOOT= MEM= SMP= FRESH=1)'
 	@echo 'make pxe-serve  boot real machines into a cluster  (IFACE= UPLINK= CONF= DEBIAN_FIRMWARE=1)'
 	@echo 'make build      build everything'
 	@echo 'make build-times  the CPU time of a build with empty caches, by component  (GOALS=)'

@@ -28,7 +28,8 @@ LINKED_HOST_PACKAGES = {"gnu-efi": "BSD-2-Clause AND BSD-3-Clause", "libc6-dev":
 NOTICE_FILES = ["debian/copyright", "LICENSE", "LICENSE-MIT", "COPYING", "COPYRIGHT"]  # the first that a source has
 INSTALLED_TREE = "lib/shoal"
 USER_PAGES = ["docs/guide", "docs/operations", "docs/reference", "docs/programming"]
-RUN_OPTIONS = {"N": "-n", "BOOT": "--boot", "MEM": "--mem", "SMP": "--smp", "KEEP": "--keep --dir", "DISK_SIZE": "--disk-size"}
+RUN_OPTIONS = {"N": "-n", "BOOT": "--boot", "MEM": "--mem", "SMP": "--smp", "KEEP": "--dir", "DISK_SIZE": "--disk-size",
+               "FRESH": "--fresh"}
 
 
 def version() -> str:
@@ -97,7 +98,8 @@ def write_disk(tree: Path) -> None:
 
 
 def run_command(match: re.Match[str]) -> str:
-    options = [f"{RUN_OPTIONS[name]} {value}" for name, value in re.findall(r"(\w+)=(\S+)", match[1])]
+    options = [RUN_OPTIONS[name] if name == "FRESH" else f"{RUN_OPTIONS[name]} {value}"
+               for name, value in re.findall(r"(\w+)=(\S+)", match[1])]
     return " ".join(["shoal-cluster run", *options])
 
 

@@ -2,10 +2,10 @@
 #
 #     make run                       three nodes through UEFI, then the shell of node 1; leaving it ends the nodes
 #     make run N=5 BOOT=pvh MEM=256 SMP=2
-#     make run KEEP=FOLDER DISK_SIZE=8G    keeps the disks, and so /data, in FOLDER for the next run
+#     make run FRESH=1               first deletes the disks, and so /data, which each run leaves to the next
+#     make run KEEP=FOLDER DISK_SIZE=8G    has the disks in FOLDER instead of ~/.local/state/shoal/shoal
 #     make run script.txt            (or SCRIPT=script.txt, or <script.txt) runs its commands in node 1's shell
 # make itself can only say that a script's last command failed; `tools/cluster run ... script.txt` exits with its status.
-N    ?= 3
 BOOT ?= uefi
 MEM  ?= 128
 SMP  ?= 1
@@ -24,8 +24,8 @@ endif
 .PHONY: run debug
 run: setup
 	@tools/build/build.sh $(MAKE) product
-	@tools/cluster run -n $(N) --boot $(BOOT) --mem $(MEM) --smp $(SMP) \
-	  $(if $(DISK_SIZE),--disk-size $(DISK_SIZE)) $(if $(KEEP),--keep --dir $(KEEP)) $(SCRIPT)
+	@tools/cluster run $(if $(N),-n $(N)) --boot $(BOOT) --mem $(MEM) --smp $(SMP) \
+	  $(if $(DISK_SIZE),--disk-size $(DISK_SIZE)) $(if $(KEEP),--dir $(KEEP)) $(if $(filter 1,$(FRESH)),--fresh) $(SCRIPT)
 
 # PROG=sh adds that program's symbols; more at the gdb prompt with `program NAME`. GDB_ARGS go to gdb.
 PROG ?=

@@ -16,7 +16,7 @@ import tty
 from shoalimages import cli as image_cli
 
 from . import accelerator, badness, cli_remote, models, paths, preflight
-from .client import Cluster, Connection
+from .client import AFRESH, Cluster, Connection
 from .paths import ClusterError
 
 DETACH = b"\x1d"  # ^]
@@ -24,6 +24,7 @@ READY_LIMIT_S = 300.0
 QUORUM_LIMIT_S, QUORUM_PAUSE_S = 60.0, 0.2
 COMMAND_NOT_FOUND = 127
 RESTARTS_MOST = 3
+NODES_DEFAULT = 3
 WORDS_LIMIT_S, WORDS_PAUSE_S = 2.0, 0.05
 STOPPED = re.compile(r"\*\*\* what to do: |Press a key to restart the machine")  # last words of a boot that goes no further
 WHY = re.compile(r"the boot stops: |Shoal cannot start|\*\*\* panic")
@@ -152,9 +153,14 @@ def settings_of(options):
 
 
 def start(options, attached):
+    kept = 0 if options.fresh else cluster_of(options).kept_nodes()
+    if options.n is None:
+        options.n = kept or NODES_DEFAULT
     preflight.check_conf(parse_conf(options.conf), options.n)
     preflight.check_nic(options.nic)
     preflight.provide_drivers(options.nic, options.disk)
+    if options.fresh:
+        cluster_of(options).discard()
     cluster = Cluster.up(name=options.name, folder=options.dir, attached=attached, **settings_of(options))
     try:
         if options.accel == "auto":
@@ -248,6 +254,7 @@ def command_run(options):
     script = open_script(path) if path else None
     cluster = start(options, attached=True)
     try:
+        cluster.call("keep")
         if script:
             return run_script(cluster, script)
         print(cli_remote.directions(cluster), file=sys.stderr)
@@ -260,6 +267,7 @@ def command_run(options):
         return 0
     finally:
         cluster.down()
+        print(f"The disks stay in {cluster.folder}. To start afresh, {AFRESH}.", file=sys.stderr)
 
 
 # ---- the console ----
@@ -456,7 +464,7 @@ def parse_numbers(text: str) -> list[int]:
 
 
 def add_up_options(parser):
-    parser.add_argument("-n", type=int, default=3, help="how many nodes (3)")
+    parser.add_argument("-n", type=int, help=f"how many nodes (those that are kept, or {NODES_DEFAULT})")
     parser.add_argument("--boot", default="uefi", choices=("uefi", "pxe", "pvh"), help="boot method (uefi)")
     parser.add_argument("--mem", type=int, default=128, help="memory per node in MiB (128)")
     parser.add_argument("--smp", type=preflight.cpu_count, default="1", help="CPUs per node (1)")
@@ -471,7 +479,8 @@ def add_up_options(parser):
     parser.add_argument("--disk-size", type=parse_disk_size, metavar="SIZE",
                         help="size of each new disk, such as 512M or 20G (1G); kept disks keep their size")
     parser.add_argument("--keep", action="store_true",
-                        help="keep the disks, and so /data, in the cluster's folder (--dir) until you delete it")
+                        help="keep the disks, and so /data, after `down`; `run` always keeps them")
+    parser.add_argument("--fresh", action="store_true", help="first delete the disks that are kept")
     parser.add_argument("--diskless", default="", metavar="N,N", help="nodes without a log disk")
     parser.add_argument("--numbers", type=parse_numbers, default=[], metavar="1,N,N",
                         help="the nodes' numbers in the cluster, up to 1000; the runner still counts its machines from 1")
@@ -517,7 +526,7 @@ def build_parser():
 
     add("up", command_up, "start machines and wait for their shells", add_up_options)
     add("add", command_add, "add machines to the running cluster", add_add_options)
-    add("run", command_run, "start a cluster, open node 1's shell or run a script, then shut it down",
+    add("run", command_run, "start a cluster, open node 1's shell or run a script, then shut it down and keep its disks",
         add_up_options, lambda c: c.add_argument("script", nargs="?", help="commands for node 1's shell; - is standard input"))
     add("exec", command_exec, "run a command in a node's shell; exits with its status", node,
         lambda c: c.add_argument("text", metavar="COMMAND"), flag("-i", "forward standard input (over SSH)"))
@@ -547,7 +556,7 @@ def build_parser():
     add("replay", command_replay, "resend the latest cluster frames between two nodes", pair,
         flag("--one-way", "only from A to B"))
     add("log", command_log, "print a node's console log", node)
-    add("down", command_down, "end all machines and processes of the cluster and remove its files",
+    add("down", command_down, "end all machines and processes of the cluster, and remove its files unless they are kept",
         flag("--keep", "keep disks, key and logs for the next `up`"))
     return parser
 

@@ -25,15 +25,16 @@ DEFAULTS = {"nodes": 3, "boot": "pvh", "mem": 128, "smp": "1", "cpu": "max", "ac
 KEY_BYTES = 32
 NUMBER_MAX = 1000  # CLUSTER_NODES_MAX
 COMMAND_LIMIT_S = 60.0
+AFRESH = "delete it with --fresh" + (" (`make run FRESH=1`)" if paths.COMMAND == "tools/cluster" else "")
 
 
 def check_kept(folder: str, earlier: dict[str, Any], settings: dict[str, Any]) -> None:
     """Refuses settings under which the kept cluster would never get a quorum."""
     if settings["nodes"] < earlier["nodes"]:
-        raise ClusterError(f"{folder} keeps a cluster of {earlier['nodes']} nodes: start at least that many")
+        raise ClusterError(f"{folder} keeps a cluster of {earlier['nodes']} nodes: start at least that many, or {AFRESH}")
     sector = models.sector_bytes(earlier["disk_model"])
     if models.sector_bytes(settings["disk_model"]) != sector:
-        raise ClusterError(f"{folder} keeps disks with {sector}-byte sectors: use --disk {earlier['disk_model']}")
+        raise ClusterError(f"{folder} keeps disks with {sector}-byte sectors: use --disk {earlier['disk_model']}, or {AFRESH}")
     if settings["disk_size"] not in (None, earlier["disk_size"]):
         print("note: kept disks keep their size; --disk-size applies only to new ones", file=sys.stderr)
 
@@ -155,6 +156,19 @@ class Cluster(RemoteAccess):
         raise ClusterError(f"a cluster runs in {self.folder} already: `{paths.COMMAND} down` ends it; --name or --dir "
                            "makes another one beside it")
 
+    def kept_nodes(self) -> int:
+        """The size of the cluster that has run in this folder, or 0."""
+        if not os.path.exists(os.path.join(self.folder, "state.json")):
+            return 0
+        with open(os.path.join(self.folder, "settings.json")) as stream:
+            return int(json.load(stream)["nodes"])
+
+    def discard(self) -> None:
+        """Deletes the disks of a cluster that is down. Any other folder stays."""
+        self.refuse_running()
+        if all(os.path.exists(os.path.join(self.folder, name)) for name in ("settings.json", "key")):
+            shutil.rmtree(self.folder)
+
     def control_path(self):
         return os.path.join(self.folder, "control")
 
@@ -175,8 +189,8 @@ class Cluster(RemoteAccess):
             if earlier.get("keep") and not self.fresh:
                 check_kept(self.folder, earlier, settings)
             settings["uuid"] = earlier["uuid"]
-            if "first_nodes" in earlier and not self.fresh:
-                settings["first_nodes"] = earlier["first_nodes"]
+            if not self.fresh:
+                settings["first_nodes"] = earlier.get("first_nodes", earlier["nodes"])
             settings["keep"] = settings["keep"] or earlier.get("keep", False)
         settings.setdefault("uuid", str(uuid.uuid4()))
         with open(old, "w") as stream:
@@ -239,7 +253,7 @@ class Cluster(RemoteAccess):
         if os.path.exists(os.path.join(folder, "settings.json")):
             with open(os.path.join(folder, "settings.json")) as stream:
                 if '"keep": true' in stream.read():  # a killed runner may have left the file incomplete
-                    raise ClusterError(f"the cluster is down, and --keep keeps its disks; to remove them, delete {folder}")
+                    raise ClusterError(f"the cluster is down, and its disks are kept; to remove them, delete {folder}")
             shutil.rmtree(folder)
             return True
         return False

@@ -260,6 +260,18 @@ class Keeper:
                 "links": [link for link in links["links"] if any(link[what] for what in LINK_FAULTS)],
                 "disks": {n: (await self.disks.command(op="counts", disk=n))["words"] for n in self.disk_numbers()}}
 
+    def store_settings(self) -> None:
+        path = os.path.join(self.folder, "settings.json")
+        with open(path + ".new", "w") as stream:
+            json.dump(self.settings, stream, indent=1)
+        os.replace(path + ".new", path)
+
+    async def op_keep(self, _reader: object, _writer: object) -> dict[str, Any]:
+        """From now on the disks outlast the cluster, however it ends. A first start that fails thus leaves none."""
+        self.keep = self.settings["keep"] = True
+        self.store_settings()
+        return {}
+
     async def op_power_on(self, _reader, _writer, node):
         await self.power_on(node)
         return {}
@@ -275,10 +287,7 @@ class Keeper:
         self.settings["diskless"] += [number] * diskless
         self.settings["conf"] += [(number, line) for line in conf]
         self.settings["node_settings"][str(number)] = own
-        path = os.path.join(self.folder, "settings.json")
-        with open(path + ".new", "w") as stream:
-            json.dump(self.settings, stream, indent=1)
-        os.replace(path + ".new", path)
+        self.store_settings()
         os.makedirs(os.path.join(self.folder, f"node{number}"), exist_ok=True)
         await self.switch.command(op="add_port", number=number, path=os.path.join(self.folder, f"port{number}"))
         if not diskless:

@@ -1,9 +1,7 @@
 """Where a cluster keeps its sockets, disks and logs, and where the build puts what machines boot from."""
-import getpass
 import os
 import re
 import sys
-import tempfile
 
 TOP = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 SOCKET_PATH_MAX = 107  # the kernel's limit for unix sockets
@@ -25,13 +23,11 @@ def image_folder() -> str:
 
 
 def default_folder(name):
-    """The state folder of a cluster by name: private to the user, gone with `down`."""
+    """The folder of a cluster by name. It is private to the user, and outlasts `make clean` and a reboot."""
     if not re.fullmatch(r"[A-Za-z0-9_.-]{1,32}", name):
         raise ClusterError(f"'{name}' is not a valid cluster name: 1 to 32 letters, digits, '_', '.', '-'")
-    runtime = os.environ.get("XDG_RUNTIME_DIR")
-    if runtime and os.access(runtime, os.W_OK):
-        return os.path.join(runtime, f"shoal-{name}")
-    return os.path.join(tempfile.gettempdir(), f"shoal-{getpass.getuser()}-{name}")
+    state = os.environ.get("XDG_STATE_HOME") or os.path.expanduser("~/.local/state")
+    return os.path.join(state, "shoal", name)
 
 
 def check_folder(folder):

@@ -284,8 +284,30 @@ def test_run_script_ends_with_its_last_status(build, folder, tmp_path):
     script.write_text("# a comment\necho first\nexit 4\n")
     done = command(folder, build, "run", "-n", "1", "--boot", "pvh", "--mem", "32", "--accel", "tcg", str(script))
     assert (done.returncode, done.stdout) == (4, "first")
-    assert not os.path.exists(folder)
     wait_gone(folder)
+
+
+def test_run_keeps_its_disks_until_it_starts_afresh(build, folder):
+    def run(*options):
+        return command(folder, build, "run", "--boot", "pvh", "--mem", "32", "--accel", "tcg", *options)
+
+    assert run("-n", "2").returncode == 0
+    mark = pathlib.Path(folder, "node2", "mark")
+    mark.touch()
+    refused = run("-n", "1")
+    assert refused.returncode == 1 and "--fresh" in refused.stderr
+    assert run().returncode == 0 and Cluster(folder).kept_nodes() == 2
+    assert command(folder, build, "down").returncode == 1 and mark.exists()
+    assert run("-n", "1", "--fresh").returncode == 0
+    assert not mark.exists() and Cluster(folder).kept_nodes() == 1
+
+
+def test_a_fresh_start_deletes_no_other_folder(build, folder):
+    os.mkdir(folder)
+    other = pathlib.Path(folder, "thesis")
+    other.touch()
+    assert "is not empty" in command(folder, build, "run", "--fresh", "--boot", "pvh", "--accel", "tcg").stderr
+    assert other.exists()
 
 
 def test_owner_that_dies_takes_the_cluster_along(build, folder):

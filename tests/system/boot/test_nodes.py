@@ -118,7 +118,7 @@ def test_run_with_a_script_ends_with_its_last_status(tmp_path_factory):
     done = run_script(folder, "echo one\nfalse\n\n# no command\ntrue\necho two\n")
     assert (done.returncode, done.stdout) == (0, "one\ntwo\n"), done.stderr
     assert run_script(folder, "echo one\nfalse\n").returncode == 1
-    assert not os.path.exists(folder)
+    assert not os.path.exists(f"{folder}/control")
 
 
 @pytest.mark.parametrize("boot, options, says", [
@@ -164,4 +164,4 @@ def test_run_at_a_terminal_is_the_shell_of_node_1_while_that_lives(tmp_path_fact
     _, status = os.waitpid(child, 0)
     os.close(terminal)
     assert os.waitstatus_to_exitcode(status) == 0
-    assert not os.path.exists(folder)
+    assert os.path.exists(f"{folder}/node1/disk.img") and not os.path.exists(f"{folder}/control")

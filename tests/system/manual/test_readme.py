@@ -34,7 +34,7 @@ def test_the_examples(logs):
     assert int(promised) == sum(n * n for n in range(6001))
     with tempfile.TemporaryDirectory(prefix="shoal-t") as folder, (logs / "terminal").open("wb", buffering=0) as screen:
         environment = {name: value for name, value in os.environ.items() if not name.startswith(("SHOAL_", "MAKE"))}
-        environment["XDG_RUNTIME_DIR"] = folder  # so that the default cluster is this test's own
+        environment["XDG_STATE_HOME"] = folder  # so that the default cluster is this test's own
         Path(folder, "tools").symlink_to(TOP / "tools")
         terminal, theirs = pty.openpty()
         first = subprocess.Popen(["make", "run"], cwd=TOP, env=environment, stdin=theirs, stdout=theirs, stderr=theirs)

@@ -349,7 +349,7 @@ def test_the_runner_keeps_disks():
             return subprocess.run([*command, *options], input=script, text=True, capture_output=True, timeout=HANG_S)
 
         assert "with the unit" in runner("", "--disk-size", "12").stderr
-        assert runner("fs_load write /data/kept 1", "--keep", "--disk-size", "64M").returncode == 0
+        assert runner("fs_load write /data/kept 1", "--disk-size", "64M").returncode == 0
         assert re.search(r"^read 1 ", runner("fs_load read /data/kept 1").stdout, re.M)
         assert "keeps disks with 512-byte sectors" in runner("", "--disk", "nvme-4k").stderr
         assert os.path.getsize(f"{folder}/c/node1/disk.img") == 64 << 20
