@@ -289,6 +289,7 @@ int main(void)
     TEST(test_a_submission_names_the_input_that_is_being_removed);
     TEST(test_expiry_yields_to_submissions_but_ends);
     TEST(test_removing_a_failed_job_frees_a_full_disk);
+    history_days = "30";
     TEST(test_expiry_frees_a_full_disk);
     TEST(test_logs_without_a_job_expire);
     return any_failed;

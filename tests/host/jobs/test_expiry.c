@@ -1,4 +1,4 @@
-/* A wrong date deletes no history, and keeps none permanently. */
+/* Output stays unless an admin has limited the history. A wrong date deletes no history, and keeps none permanently. */
 #include "machine.h"
 
 #include <base/levels.h>
@@ -102,8 +102,41 @@ static void test_attempts_of_a_service(void)
     CHECK(!history_attempts(&job, count_attempt, &count) && count == job.allocations - 1);
 }
 
+static bool exists(uint64_t id)
+{
+    return history_find(id, &(struct job_summary){0}) == 0;
+}
+
+static void test_only_a_batch_job_with_output_stays(void)
+{
+    cluster->level = LEVEL_KEPT_RESULTS;
+    const uint64_t failed = run_job(), silent = submit("command = task 0 0 0");
+    finish(silent, JOB_SUCCEEDED);
+    const uint64_t service = submit("command = task 100 0 1\nrestart = always\nretries = 0");
+    finish(service, JOB_FAILED);
+    skip_days(32);
+    CHECK(exists(failed) && !exists(silent) && !exists(service) && !key_find(SCHED_KEY_PREFIX "j/"));
+    CHECK_EQUAL(count_entries(STORE_ROOT "/blobs"), 0);
+    check_log(failed, 0, 100);
+}
+
+/* Without its log, the job would expire if it were looked at. */
+static void the_next_scheduler_does_not_review_it_again(void)
+{
+    struct job_summary job;
+    cluster->level = LEVEL_KEPT_RESULTS;
+    CHECK(history_find(1, &job) == 0 && store_log_remove(1, job.token, NULL) == 0);
+    const uint64_t silent = submit("command = task 0 0 0");
+    finish(silent, JOB_SUCCEEDED);
+    skip_days(32);
+    CHECK(exists(1) && !exists(silent));
+}
+
 int main(void)
 {
+    TEST(test_only_a_batch_job_with_output_stays);
+    REBOOT(the_next_scheduler_does_not_review_it_again);
+    history_days = "30";
     TEST(test_a_year_ahead);
     step_calendar(730);
     REBOOT(the_next_scheduler_counts_on);

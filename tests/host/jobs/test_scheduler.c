@@ -338,6 +338,7 @@ static void test_inputs_stay_during_an_upload(void)
 
 static void test_a_failed_read_removes_nothing(void)
 {
+    history_days = "30";
     write_file("input", "content", 7);
     finish(submit_as(ADMIN_CLASSES, "command = task 100 0 1", "input"), JOB_FAILED);
     skip_days(20);

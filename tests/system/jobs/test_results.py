@@ -56,7 +56,7 @@ def test_jobs_are_filtered_and_removed(sh):
 def test_each_line_gets_a_task_and_a_scratch_directory(sh):
     sh("""printf '\\357\\273\\277a b\\r\\n\\r\\n$(c) "d"\\r\\nlast' > /tmp/list""")
     sh("""run --job --wait --name each --node 2 --each /tmp/list 'echo "$SHOAL_ITEM" > part; barrier each 3; cat part'""")
-    assert sh("job logs each") == 'a b\n$(c) "d"\nlast\n'
+    assert sh("job logs --stdout each") == 'a b\n$(c) "d"\nlast\n'
     sh.until(lambda: sh("ls /tmp/.jobs", 2) == "", "the scratch directories are removed")
     sh("seq 600 > /tmp/list; run --job --wait --name far --each /tmp/list '[ $SHOAL_ITEM = $((SHOAL_RANK + 1)) ]'")
 
@@ -214,7 +214,7 @@ def test_a_rank_changes_only_its_own_inputs(sh):
     sh("cd /tmp; echo small > small; dd if=/dev/zero of=large bs=64k count=128")
     task = "[ $SHOAL_RANK = 0 ] && echo changed | tee -a small >> /tmp/large; barrier inputs 12; stat -c %s /tmp/small large"
     sh(f"cd /tmp; run --job --wait --name inputs -n 12 --node 2 --file small --file large '{task}'; rm small large")
-    assert list(map(int, sh("job logs inputs").split())) == [6 + 8, (8 << 20) + 8] + [6, 8 << 20] * 11
+    assert list(map(int, sh("job logs --stdout inputs").split())) == [6 + 8, (8 << 20) + 8] + [6, 8 << 20] * 11
 
 
 def test_one_rank_is_stopped_and_all_its_processes_get_the_grace_period(sh):
@@ -362,7 +362,7 @@ def test_later_jobs_do_not_push_out_results(sh):
 def test_the_history_expires_while_an_upload_stalls(logs):
     """A new scheduler looks for expired jobs at once. The stored ages say that 31 days have passed since a date."""
     with booted(logs) as sh:
-        sh("run --job --wait --name old echo old; run --job --name loop --restart always 'test -e /data/stay && sleep 9999'")
+        sh("run --job --wait --name result echo 42; run --job --wait --name old true; run --job --name loop --restart always 'test -e /data/stay && sleep 9999'")
         sh.until(lambda: len(sh.json("job attempts loop")) >= 3, "the service has restarted")
         later = int(sh("date +%s")) + 31 * 86400
         sh(f"touch /data/stay; date -s @{later}")
@@ -378,6 +378,11 @@ def test_the_history_expires_while_an_upload_stalls(logs):
         sh.until(lambda: sh.cluster.exec(1, "job show old").status == 3, "the old job has expired")
         sh.until(lambda: "the history has only" in sh("job attempts loop"), "the service's old attempts have expired")
         assert sh.json("job show new")["state"] == "succeeded" and sh.running("upload", 1)
+        assert sh("job logs result") == "42\n"
+        assert "not both" in sh("job remove --older-than 30d new", status=2)
+        sh("job remove --older-than 30d --owner user; job show result; job remove --older-than 30d")
+        sh("job show new && job show result", status=3)
+        assert sh.json("job show new")["state"] == "succeeded"
 
 
 def test_a_per_node_service_does_not_block_an_upgrade(sh):

@@ -306,7 +306,7 @@ static int remove_own_files(struct history_name job)
     return remove_file(spec_parts);
 }
 
-static int rewrite_inputs(const struct history_name *jobs, uint32_t count)
+int history_release_inputs(const struct history_name *jobs, uint32_t count)
 {
     char path[STORE_PATH_MAX];
     history_path(FRAME_INPUTS, 0, 0, 0, path);
@@ -315,13 +315,13 @@ static int rewrite_inputs(const struct history_name *jobs, uint32_t count)
 
 int history_remove_inputs(const struct history_name *jobs, uint32_t count)
 {
-    int error = rewrite_inputs(jobs, count);
+    int error = history_release_inputs(jobs, count);
     if (error != ENOSPC)
         return error;
     for (uint32_t i = 0; i < count; i++)
 
         TRY(remove_own_files(jobs[i]));
-    return rewrite_inputs(jobs, count);
+    return history_release_inputs(jobs, count);
 }
 
 static bool is_first_of_its_owner(const struct job_summary *jobs, uint32_t index)

@@ -1,8 +1,10 @@
 /* job wait, job stop, job scale, job retry and job remove. */
+#include <base/try.h>
 #include <control/ends.h>
 #include <jobs/store.h>
 #include <unistd.h>
 
+#include "../slurm/slurm.h"
 #include "jobs.h"
 
 #define PROGRESS_MS    500u
@@ -176,15 +178,53 @@ int job_retry(const struct job_flags *flags, char **words)
     return 0;
 }
 
+static err_t remove_job(const struct job_flags *flags, const struct job_row *job)
+{
+    TRY(control_job_remove(control(), job));
+    if (flags->json)
+        job_print_summary(job, true);
+    return E_OK;
+}
+
+struct removal {
+    const struct job_flags *flags;
+    int status;
+};
+
+static void remove_if_old(const struct job_summary *job, void *context)
+{
+    struct removal *r = context;
+    if (r->status || job->row.finished_s > r->flags->filter.until_s)
+        return;
+    const err_t err = remove_job(r->flags, &job->row);
+    if (err != E_NOT_FOUND) /* it has expired meanwhile */
+        r->status = report(err);
+}
+
+/* Also an admin removes only their own jobs, unless they name the owner. */
+static int remove_old(const struct job_flags *flags)
+{
+    struct removal r = {flags, 0};
+    struct control_job_filter filter = flags->filter;
+    const uint32_t own = slurm_own_user();
+    filter.state = "finished";
+    filter.users = &own;
+    filter.user_count = !filter.owner;
+    const err_t err = control_jobs_query(control(), &filter, remove_if_old, &r);
+    return r.status ? r.status : report(err);
+}
+
 int job_remove(const struct job_flags *flags, char **words)
 {
     int result = 0;
+    if (*words && (flags->filter.until_s || flags->filter.owner))
+        return fail("name the jobs, or choose them with --older-than, but not both"), STATUS_USAGE;
+    if (!*words)
+        return remove_old(flags);
     for (struct job_row job; *words; words++) {
         err_t err = control_job_find(control(), *words, &job);
         if (!err)
-            err = control_job_remove(control(), &job);
-        if (!err && flags->json)
-            job_print_summary(&job, true);
+            err = remove_job(flags, &job);
         if (err)
             result = report(err);
     }

@@ -25,7 +25,7 @@ static const struct subcommand {
     {"requeue", job_requeue, 1, CLI_ANY, "[--rank RANK] JOB..."},
     {"signal", job_signal, 2, 2, "[--rank RANK] [--to all|first|children] JOB SIGNAL"},
     {"restart", job_restart, 1, 1, "[--no-wait] JOB"},
-    {"remove", job_remove, 1, CLI_ANY, "JOB..."},
+    {"remove", job_remove, 1, CLI_ANY, "JOB... | --older-than TIME [--owner OWNER]"},
     {"scale", job_scale, 2, 2, "JOB COUNT"},
     {"move", job_move, 2, 2, "[--no-wait] [--force] [--rank RANK] JOB NODE"},
     {"suspend", job_suspend, 1, 1, "[--no-wait] [--force] [--rank LIST] JOB"},
@@ -58,12 +58,12 @@ static int job_usage(void)
 
 static bool read_since(struct cli_parser *p, const struct cli_option *option, const char *value)
 {
-    struct control_job_filter *filter = option->context;
+    uint64_t *date_s_out = option->context;
     const uint64_t now_s = os_clock(CLOCK_ID_REALTIME_NS) / 1000000000;
     uint64_t ms;
     if (!sched_read_time(value, &ms))
         return cli_fail(p, "%s: '%.40s' is not a time such as 30s, 5m or 2h", p->option, value);
-    filter->since_s = ms / 1000 < now_s ? now_s - ms / 1000 : 0;
+    *date_s_out = ms / 1000 < now_s ? now_s - ms / 1000 : 1;
     return true;
 }
 
@@ -117,7 +117,8 @@ static bool read_flags(const struct subcommand *sub, char **words, struct job_fl
         CLI_TEXT("state", 0, &flags->filter.state),
         CLI_TEXT("name", 0, &flags->filter.name),
         CLI_TEXT("owner", 0, &flags->filter.owner),
-        CLI_CALL("since", 0, CLI_VALUE, read_since, &flags->filter),
+        CLI_CALL("since", 0, CLI_VALUE, read_since, &flags->filter.since_s),
+        CLI_CALL("older-than", 0, CLI_VALUE, read_since, &flags->filter.until_s),
         job_rank_options[strstr(sub->usage, "--rank LIST") != NULL],
         CLI_NUMBER("last", 0, &last, 1, UINT32_MAX),
         CLI_NUMBER("tail-bytes", 0, &flags->logs.tail_bytes, 1, UINT64_MAX),
@@ -132,7 +133,7 @@ static bool read_flags(const struct subcommand *sub, char **words, struct job_fl
     flags->logs.rank = (uint32_t)rank;
     flags->profile.rate = (uint32_t)rate;
     flags->filter.last = (uint32_t)last;
-    return parsed.count + (flags->node != NULL) >= sub->min_words;
+    return parsed.count + (flags->node || flags->filter.until_s) >= sub->min_words;
 }
 
 static int run_subcommand(const struct subcommand *sub, char **words)

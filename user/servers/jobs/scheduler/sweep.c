@@ -127,6 +127,8 @@ static bool take_snapshot(void)
     snapshot.last_id = sched->last_id;
     snapshot.expires = is_expiry_due;
     is_expiry_due = false;
+    snapshot.keeps_output = !os_setting("job_history_days");
+    snapshot.notes_review = snapshot.keeps_output && sched->level >= LEVEL_KEPT_RESULTS;
     snapshot.is_thorough = snapshot.expires && sched->now_ms >= thorough_due_ms;
     if (snapshot.is_thorough)
         thorough_due_ms = sched->now_ms + THOROUGH_MS;

@@ -8,6 +8,8 @@
 extern struct sweep_snapshot {
     uint64_t last_id, salt;
     bool expires;
+    bool keeps_output;             /* a batch job that has a log does not expire */
+    bool notes_review;             /* and the history records how far such jobs were looked at */
     bool is_thorough;              /* it also looks for what only a fault leaves */
     struct history_name *services; /* that have restarted tasks */
     size_t service_count;

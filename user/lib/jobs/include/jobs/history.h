@@ -11,6 +11,7 @@
  *     attempts/GROUP       a struct task_attempt for each ended attempt
  *     attempts/ID-TOKEN    the same for one large job or service
  *     index/, jobs/stamp   which groups a search can skip; see history_index.h
+ *     reviewed             up to which date expiry has looked at the jobs that stay for their output
  *     inputs               the first 64 bits of the hashes of each failed job's inputs, which `job retry` needs */
 #pragma once
 
@@ -108,12 +109,17 @@ struct history_name {
     uint64_t id, token;
 };
 
-/* Removes the records of the inputs of jobs, which are in order of id. That rewrites one file for all jobs. If /data
- * has no space for that, the jobs' logs go first. */
+/* Removes the records of the inputs of jobs, which are in order of id. That rewrites one file for all jobs. */
+int history_release_inputs(const struct history_name *jobs, uint32_t count);
+/* The same for jobs that are being removed. If /data has no space for the new file, their logs go first. */
 int history_remove_inputs(const struct history_name *jobs, uint32_t count);
 /* Removes jobs of one group with their logs, after history_remove_inputs(). It can be repeated after an error: a job is
  * listed until the rest is gone. */
 int history_remove(const struct job_summary *jobs, uint32_t count);
+
+/* Expiry need not look at the jobs that finished before this date. It is 0 after an error. */
+uint64_t history_reviewed_s(void);
+void history_set_reviewed(uint64_t date_s);
 
 /* Completes the index if it is missing or unfinished. With `checks` it also replaces a damaged one, and adds unknown
  * groups and what the newest groups have gained behind its back. It may run beside the writer, which it excludes for
