@@ -1,6 +1,7 @@
 """Volumes, ports, `job exec`, and an image's stop signal and health check."""
 import json
 import os
+import re
 import select
 import shlex
 import signal
@@ -29,6 +30,8 @@ def cluster(tmp_path_factory):
     images = {"box": {"Env": ["COLOUR=red"], "WorkingDir": "/var", "Cmd": ["sleep", "9999"]},
               "app": {"Cmd": ["sh", "-c", TRAPS], "StopSignal": "SIGINT", "Healthcheck": check, "Volumes": {"/var/lib/db": {}}}}
     images["tool"] = {"Entrypoint": ["sleep"], "Cmd": ["9999"], "Healthcheck": check}
+    images["store"] = {"Cmd": ["sh", "-c", "echo row >>/var/lib/db/t; echo $(ls /var/lib/db) $(wc -l </var/lib/db/t); sleep $PAUSE"],
+                       "Env": ["PAUSE=0"], "Volumes": {"/var/lib/db": {}, "/var/lib/db/inner": {}, "/var/run": {}}}
     with booted("test_containers", 2) as running:
         for name, settings in images.items():
             layout = Layout(tmp_path_factory.mktemp(name) / "layout")
@@ -165,13 +168,30 @@ def test_volumes_and_commands_follow_a_move(cluster):
     assert "f: Read-only file system\n/ro\nnote" in sh(cluster, "job logs mover; job stop mover")
 
 
+def test_a_declared_volume_outlasts_its_task(cluster, alice):
+    ok(alice("run --job --name rows --restart always --node 1 --env PAUSE=9999 --health 'test -s /var/lib/db/t' --image store"))
+    await_healthy(cluster, "rows")
+    ok(alice("job update rows --node 2"))
+    await_healthy(cluster, "rows")
+    assert ok(alice("job exec rows cat /var/lib/db/t && job stop rows >/dev/null")) == "row\nrow\n"
+    assert ok(alice("run --job --wait --name rows --image store >/dev/null && job logs --stdout rows")) == "hidden t 3\n"
+    assert ok(alice("find volumes/job-rows* -type f -user alice | sort")).split() == [
+        "volumes/job-rows+volumes/var/lib/db/hidden", "volumes/job-rows+volumes/var/lib/db/t"]
+
+
+def test_instances_without_a_name_share_no_declared_volume(cluster):
+    for _ in range(2):
+        assert sh(cluster, "run --job --wait --image store >/dev/null && job logs --stdout store") == "hidden t 1"
+        said = sh(cluster, "run --image store")
+        assert said.endswith("hidden t 1") and sh(cluster, f"cat {re.search(r'gets (.*) there', said)[1]}/t") == "row"
+
+
 # ---- the image's settings ----
 
 @pytest.mark.parametrize("option, lines", [("", ["first got INT"]), ("--stop-signal usr1", ["first got USR1"]),
                                            ("--stop-signal TERM", ["child got TERM", "first got TERM"])])
 def test_stop_signal(cluster, option, lines):
-    warned = sh(cluster, f"run --job --name db --grace 1h {option} --image app")
-    assert "app declares /var/lib/db as a volume, and its files will not persist" in warned
+    sh(cluster, f"run --job --name db --grace 1h {option} --image app")
     sh(cluster, "job exec db 'until [ -e /tmp/first ]; do sleep 0.1; done' && job stop db")
     assert sorted(sh(cluster, "job logs --stdout db").splitlines()) == lines
 

@@ -60,15 +60,29 @@ int reset_command(const char *account);
 /* profile.c. Gives $HOME a .profile if it has no start-up file for a login shell. */
 void provide_profile(void);
 
-/* volume.c: the folder of an image that declares /data. Both exit after a failure. */
+/* folders.c. The two that return an errno value also give the path after an error. */
+#define FOLDER_PATH_BYTES 128u
+enum owners_folder { FOLDER_OF_VOLUMES, FOLDER_OF_RESULTS };
+uint32_t own_user(void);
+int folder_name(enum owners_folder kind, char path_out[FOLDER_PATH_BYTES]);
+int folder_make(enum owners_folder kind, char path_out[FOLDER_PATH_BYTES]);
+const char *folder_error(int error);
+
+/* volume.c: the folders of an image's declared volumes. All exit after a failure. */
 #define VOLUME_VARIABLE "SHOAL_VOLUME"
 struct volume {
     const char *folder;      /* NULL: it is chosen by the names */
     const char *job, *image; /* `job` may be NULL */
     const char *user;        /* the image's, or NULL */
     bool is_quiet;
+    bool is_of_task;
+    bool is_joined; /* another process has made the folders */
 };
-/* Creates the folder and attaches it. */
+/* Adds those that have no --volume, except /data, and fills the new ones. The root must have no volume yet, unless it is
+ * joined. */
+struct binds;
+void volumes_add_declared(const struct volume *v, const struct image_settings *settings, struct binds *b);
+/* Creates the folder for /data and attaches it. */
 void volume_make(const struct volume *v);
 /* From now on this process and those it starts see the folder at /data. */
 void volume_attach(const char *folder);

@@ -32,6 +32,8 @@ struct options {
     const char *job;   /* the name that the owner gave it */
     const char *check; /* it is the health check of a task that runs IMAGE_OF_DEFAULT or IMAGE_OF_WORDS */
     struct binds binds;
+    const char *task;   /* the scratch directory of the task that it is */
+    bool keeps_volumes; /* it is such a task, or joins one, with SCHED_VOLUMES_FROM_IMAGE */
     bool joins;    /* see IMAGE_JOINED_FD */
     bool is_login; /* the image's directory does not apply */
     bool inherit;  /* the caller was in this image: its environment and directory stay, and a root that it passed on */
@@ -155,21 +157,25 @@ static bool attach_data_folder(const struct options *o, const char *name, bool i
     return is_declared;
 }
 
-/* A job's submitter has had the warnings. */
+static void add_declared_volumes(struct options *o, const char *name, bool is_own_program, bool has_joined)
+{
+    const struct volume volume = {.job = o->job,
+                                  .image = known_as(name),
+                                  .user = user_of(o),
+                                  .is_quiet = o->joins,
+                                  .is_of_task = o->keeps_volumes,
+                                  .is_joined = has_joined};
+    if (o->keeps_volumes || (is_own_program && !o->task && !o->joins))
+        volumes_add_declared(&volume, &settings, &o->binds);
+}
+
 static void attach_volumes(struct options *o, const char *name, bool is_own_program)
 {
     struct binds *b = &o->binds;
-    const bool warns = is_own_program && !getenv("SHOAL_JOB");
     if (o->inherit)
         binds_inherit(b);
     binds_prepare(b, user_of(o), o->inherit);
     binds_attach(b, attach_data_folder(o, name, is_own_program && image_declares_data(&settings)));
-    for (const char *path = NULL; warns;) {
-        path = image_next_lost_volume(&settings, b->list, b->count, path);
-        if (!path)
-            break;
-        warnx(IMAGE_LOST_VOLUME_FORMAT, known_as(name), path, path);
-    }
 }
 
 static err_t read_settings(void)
@@ -200,8 +206,10 @@ static bool enter(const char *name, struct options *o, const char *directory, bo
     if (failure)
         errx(STATUS_NO_IMAGE, "%s: %s", known_as(name), mount_error(failure));
     const bool is_own_program = runs_own_program(o, has_words);
-    if (!has_joined) {
+    if (!has_joined)
         add_account();
+    add_declared_volumes(o, name, is_own_program, has_joined);
+    if (!has_joined) {
         attach_volumes(o, name, is_own_program);
     } else if (o->binds.count || (is_own_program && image_declares_data(&settings) && !names_all_data(o))) {
         binds_await(&o->binds);
@@ -363,6 +371,8 @@ static char **read_options(struct options *o, char **words)
         CLI_CALL("env", 0, CLI_VALUE, read_variable, o),
         CLI_CALL("volume", 0, CLI_VALUE, read_volume, &o->binds),
         CLI_FLAG("join", 0, &o->joins),
+        CLI_TEXT("task", 0, &o->task),
+        CLI_FLAG("keep-volumes", 0, &o->keeps_volumes),
         CLI_END,
     };
     struct cli_parser p = {.rules = CLI_OPTIONS_FIRST, .min = 1, .max = CLI_ANY};

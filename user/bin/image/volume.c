@@ -1,28 +1,19 @@
-/* An image that declares /data as a volume takes all that is there for its own, and may `chown` or delete it. So its
- * entry point and default command get a folder of the cluster's /data in that place. The folder depends only on the
- * owner, a name and the rank, so a task finds its files again on any node. */
+/* The folders in /data for the volumes that an image declares. A task's folders depend only on its owner, its job and
+ * its rank, so it finds its files again on any node.
+ *
+ * An image that declares /data takes all that is there for its own, and may `chown` or delete it. So its entry point
+ * and default command get a folder in that place too. */
 #define _GNU_SOURCE
 #include "command.h"
+#include "copy.h"
 
-#include <abi/info.h>
 #include <abi/mounts.h>
+#include <jobs/store.h>
 #include <os/log.h>
-#include <os/owners.h>
 #include <os/startup.h>
-#include <os/syscall.h>
-#include <pwd.h>
 #include <shoal/mounts.h>
 #include <sys/stat.h>
-
-#define ADMINS_VOLUMES MOUNT_DATA "/volumes"
-#define USERS_VOLUMES  MOUNT_DATA "/user-volumes"
-
-static uint32_t own_user(void)
-{
-    struct handle_info role = {0};
-    (void)os_handle_info(os_startup_handle(STARTUP_CONTROL), &role);
-    return badge_user(role.badge);
-}
+#include <time.h>
 
 static _Noreturn void refuse(const char *folder, const char *why)
 {
@@ -48,36 +39,24 @@ void volume_give(const char *folder, const char *user)
         warn("cannot give %s to %s", folder, user);
 }
 
-/* Anybody can take a name in /data. */
-static void make_owners_folder(char path[VOLUME_PATH_BYTES])
-{
-    struct stat status;
-    const uint32_t user = own_user();
-    const struct passwd *account = user_is_account(user) ? getpwuid(user) : NULL;
-    if (user_is_account(user) && !account)
-        refuse(ACCOUNT_HOMES, "the account's name cannot be read");
-    if (account)
-        snprintf(path, VOLUME_PATH_BYTES, ACCOUNT_HOMES "/%s/volumes", account->pw_name);
-    else
-        strcpy(path, user == OWNER_ADMIN ? ADMINS_VOLUMES : USERS_VOLUMES);
-    make_folder(path, 0700);
-    if (lstat(path, &status) != 0)
-        refuse(path, strerror(errno));
-    if (owners_distrust(user, status.st_uid))
-        refuse(path, "it belongs to another user");
-}
-
-/* Neither kind of name can contain a '+'. */
-static void choose_folder(const struct volume *v, char path[VOLUME_PATH_BYTES])
+/* Adds the job's or the image's name, and the rank, to the owner's folder. Neither kind of name can contain a '+'. */
+static void add_name(char path[VOLUME_PATH_BYTES], const char *kind, const char *name)
 {
     const char *rank = getenv("SHOAL_RANK");
     const unsigned long number = rank ? strtoul(rank, NULL, 10) : 0;
-    make_owners_folder(path);
     size_t used = strlen(path);
-    used += (size_t)snprintf(path + used, VOLUME_PATH_BYTES - used, "/%s-%.64s", v->job ? "job" : "image",
-                             v->job ? v->job : v->image);
+    used += (size_t)snprintf(path + used, VOLUME_PATH_BYTES - used, "/%s-%.64s", kind, name);
     if (number && used < VOLUME_PATH_BYTES)
         snprintf(path + used, VOLUME_PATH_BYTES - used, "+%lu", number);
+}
+
+static void choose_folder(const struct volume *v, char path[VOLUME_PATH_BYTES])
+{
+    static_assert(FOLDER_PATH_BYTES <= VOLUME_PATH_BYTES, "a volume's folder is in the owner's");
+    const int error = folder_make(FOLDER_OF_VOLUMES, path);
+    if (error)
+        refuse(path, folder_error(error));
+    add_name(path, v->job ? "job" : "image", v->job ? v->job : v->image);
 }
 
 void volume_attach(const char *folder)
@@ -109,4 +88,90 @@ void volume_make(const struct volume *v)
               " is at " MOUNT_OUTSIDE MOUNT_DATA,
               v->image, folder);
     free(folder);
+}
+
+/* ---- the other declared volumes ---- */
+
+static _Noreturn void refuse_declared(const char *target, const char *path, const char *why)
+{
+    errx(STATUS_CANNOT_RUN, "no folder for the image's volume %s: %s: %s; give a --volume for it", target, path, why);
+}
+
+/* Two instances must not share a database by chance, so only a job's name leads to the folders of an earlier one. */
+static void add_instance(const struct volume *v, char path[VOLUME_PATH_BYTES])
+{
+    char date[sizeof "YYYYMMDD-HHMMSS"], name[64];
+    const char *id = getenv("SHOAL_JOB");
+    if (v->is_of_task && (v->job || id)) {
+        add_name(path, "job", v->job ? v->job : id);
+    } else {
+        strftime(date, sizeof date, "%Y%m%d-%H%M%S", gmtime(&(time_t){time(NULL)}));
+        snprintf(name, sizeof name, "%s-%u.%d", date, PROCESS_ID_NODE(os_startup()->process_id), (int)getpid());
+        add_name(path, "run", name);
+    }
+    strlcat(path, "+volumes", VOLUME_PATH_BYTES);
+}
+
+/* As in Docker, a new volume begins with what the image has there. It gets its name only once it is complete. */
+static void fill(const struct volume *v, const char *source, const char *target)
+{
+    static struct copy c;
+    struct stat status;
+    if (stat(source, &status) == 0)
+        return;
+    if (errno != ENOENT)
+        refuse_declared(target, source, strerror(errno));
+    char *in_image = realpath(target, NULL);
+    if (!in_image) /* it is created empty, like the folder of a --volume */
+        return;
+    c = (struct copy){.keeps_owners = own_user() == OWNER_ADMIN};
+    strlcpy(c.from, in_image, sizeof c.from);
+    free(in_image);
+    snprintf(c.to, sizeof c.to, "%s+incomplete", source);
+    copy_fail(&c, c.to, store_remove_tree(c.to));
+    if (!c.error)
+        copy_tree(&c);
+    if (!c.error && stat(c.from, &status) == 0 && !status.st_uid)
+        volume_give(c.to, v->user);
+    if (!c.error && rename(c.to, source) != 0)
+        copy_fail(&c, source, errno);
+    if (c.error)
+        refuse_declared(target, c.failed, strerror(c.error));
+}
+
+/* A link can lead to a place that has its own files, such as /run. */
+static bool can_be_volume(const char *target)
+{
+    char *real = realpath(target, NULL);
+    const bool can = !real || (!image_path_is_temporary(real) && !sched_volume_check_target(real));
+    free(real);
+    return can;
+}
+
+void volumes_add_declared(const struct volume *v, const struct image_settings *settings, struct binds *b)
+{
+    char folder[VOLUME_PATH_BYTES] = "", text[2 * COPY_PATH_BYTES];
+    for (const char *target = NULL;;) {
+        target = image_next_own_volume(settings, b->list, b->count, target);
+        if (!target)
+            return;
+        if (!can_be_volume(target))
+            continue;
+        if (!folder[0]) {
+            const int error = (v->is_joined ? folder_name : folder_make)(FOLDER_OF_VOLUMES, folder);
+            if (error)
+                refuse_declared(target, folder, folder_error(error));
+            add_instance(v, folder);
+        }
+        snprintf(text, sizeof text, "%s%s:%s", folder, target, target);
+        const char *why = binds_add(b, text);
+        if (why)
+            refuse_declared(target, folder, why);
+        if (v->is_joined)
+            continue;
+        *strchr(text, ':') = 0;
+        fill(v, text, target);
+        if (!v->is_quiet)
+            warnx("%s declares %s as a volume, and gets %s there", v->image, target, text);
+    }
 }

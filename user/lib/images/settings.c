@@ -76,10 +76,35 @@ bool image_chooses_program(const struct image_settings *settings, bool has_words
     return image_has_entry_point(settings) || (!has_words && image_setting(settings, IMAGE_COMMAND, NULL));
 }
 
-const char *image_next_lost_volume(const struct image_settings *settings, const struct sched_volume *given,
-                                   uint32_t count, const char *path)
+bool image_path_is_temporary(const char *path)
+{
+    static const char *const places[] = {"/tmp", "/var/tmp", "/run", "/var/run", "/var/lock"};
+    for (size_t i = 0; i < sizeof places / sizeof *places; i++)
+        if (sched_path_is_under(path, places[i]))
+            return true;
+    return false;
+}
+
+static bool can_be_mounted(const char *path)
+{
+    return !image_path_is_temporary(path) && !sched_volume_check_target(path);
+}
+
+static bool is_in_other_volume(const struct image_settings *settings, const char *path)
+{
+    for (const char *other = image_setting(settings, IMAGE_VOLUME, NULL); other;
+         other = image_setting(settings, IMAGE_VOLUME, other))
+        if (strlen(other) < strlen(path) && sched_path_is_under(path, other) && can_be_mounted(other))
+            return true;
+    return false;
+}
+
+const char *image_next_own_volume(const struct image_settings *settings, const struct sched_volume *given,
+                                  uint32_t count, const char *path)
 {
     for (path = image_setting(settings, IMAGE_VOLUME, path); path; path = image_setting(settings, IMAGE_VOLUME, path)) {
+        if (!can_be_mounted(path) || is_in_other_volume(settings, path))
+            continue;
         bool is_given = false, hides_data = false;
         for (uint32_t i = 0; i < count; i++) {
             is_given |= sched_path_is_under(path, given[i].target);

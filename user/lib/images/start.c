@@ -13,7 +13,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define OWN_WORDS_MAX 15u /* with the final NULL */
+#define OWN_WORDS_MAX 18u /* with the final NULL */
 #define HOLD_TRIES    5u
 
 static const char *next_item(const struct sched_spec *spec, char tag, const char *item)
@@ -23,8 +23,8 @@ static const char *next_item(const struct sched_spec *spec, char tag, const char
 
 /* Options of `image run`; each may be NULL. */
 struct run_options {
-    const char *directory, *job, *check;
-    bool joins;
+    const char *directory, *job, *check, *task;
+    bool joins, keeps_volumes;
     bool is_rank; /* of an MPI job; it is no option */
 };
 
@@ -73,6 +73,9 @@ static char **make_command(const char *hash, enum image_start start, const struc
     }
     if (options.joins)
         *at++ = "--join";
+    if (options.keeps_volumes)
+        *at++ = "--keep-volumes";
+    at = add_option(at, "--task", options.task);
     at = add_option(at, "--directory", options.directory);
     at = add_option(at, "--job", options.job);
     at = add_option(at, "--check", options.check);
@@ -89,23 +92,28 @@ char **image_command(const char *hash, enum image_start start, const struct sche
 }
 
 /* An image without a name is the one that the submitter ran in. */
-char **image_task_command(const struct sched_spec *spec, bool is_check, const char *directory, char *const *words)
+char **image_task_command(const struct sched_spec *spec, const char *scratch, bool is_check, const char *directory,
+                          char *const *words)
 {
     const char *item = sched_item_next(spec, SCHED_IMAGE, NULL);
     const bool is_named = item && item[IMAGE_HASH_CHARS];
     const bool has_words = sched_item_next(spec, SCHED_ARG, NULL) || sched_item_next(spec, SCHED_FILE_ARG, NULL);
     struct run_options options = {.directory = sched_item_next(spec, SCHED_GIVEN_DIRECTORY, NULL) ? directory : NULL,
                                   .job = spec->named ? sched_item_next(spec, SCHED_NAME, NULL) : NULL,
+                                  .is_rank = spec->mpi && !spec->allocation && !is_check,
+                                  .task = is_check ? NULL : scratch,
                                   .joins = is_check,
-                                  .is_rank = spec->mpi && !spec->allocation && !is_check};
+                                  .keeps_volumes = spec->from_image & SCHED_VOLUMES_FROM_IMAGE};
     if (is_check && is_named)
         options.check = has_words ? IMAGE_OF_WORDS : IMAGE_OF_DEFAULT;
     return make_command(item, is_named && !is_check ? IMAGE_FRESH : IMAGE_NO_ENTRY_POINT, spec, options, words);
 }
 
-char **image_holder_command(const struct sched_spec *spec, const char *directory, char *const *words)
+char **image_holder_command(const struct sched_spec *spec, const char *scratch, const char *directory,
+                            char *const *words)
 {
-    const struct run_options options = {.directory = next_item(spec, SCHED_GIVEN_DIRECTORY, NULL) ? directory : NULL};
+    const struct run_options options = {.directory = next_item(spec, SCHED_GIVEN_DIRECTORY, NULL) ? directory : NULL,
+                                        .task = scratch};
     return make_command(next_item(spec, SCHED_IMAGE, NULL), IMAGE_NO_ENTRY_POINT, spec, options, words);
 }
 

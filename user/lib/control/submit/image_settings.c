@@ -1,5 +1,5 @@
-/* What a job takes from its image: the stop signal and, for a service, the health check. They become options of the
- * job, so the scheduler needs no image. `from_image` marks them, and an update takes them anew. */
+/* What a job takes from its image: the stop signal, its volumes and, for a service, the health check. They become
+ * options of the job, so the scheduler needs no image. `from_image` marks them, and an update takes them anew. */
 #include "../private.h"
 
 #include <abi/roles.h>
@@ -14,6 +14,7 @@
 /* The bits of `from_image`. */
 enum setting { STOP_SIGNAL, INTERVAL, TIMEOUT, RETRIES, WAIT, HEALTH, SETTINGS };
 static_assert(1u << WAIT == SCHED_WAIT_FROM_IMAGE, "the runner reads this bit");
+static_assert(1u << SETTINGS <= SCHED_VOLUMES_FROM_IMAGE, "that bit follows these");
 
 static const char *const keys[SETTINGS] = {"stop-signal",    "health-interval", "health-timeout",
                                            "health-retries", "health-wait",     "health"};
@@ -91,13 +92,31 @@ static bool supply_all(struct control_submission *s, const struct image_settings
     return !check || supply_health(&s->draft, image, check);
 }
 
+/* The tasks of any other job leave those files in their layers, and the runner keeps them. So an array that writes
+ * nothing there creates no folders. False: the job is refused. */
+static bool supply_volumes(struct control_submission *s, const char *name, const char *path, bool is_own_program,
+                           bool had_volumes)
+{
+    struct sched_spec *spec = &s->draft.spec;
+    const bool is_service = spec->restart == JOB_RESTART_ALWAYS;
+    if (spec->allocation || (!is_service && (spec->count > 1 || !is_own_program)))
+        return true;
+    if (s->level >= LEVEL_KEPT_RESULTS || had_volumes)
+        spec->from_image |= SCHED_VOLUMES_FROM_IMAGE;
+    else if (is_service && !s->updated_job)
+        return sched_draft_fail(
+            &s->draft, "%.30s declares the volume %.50s; give a --volume for it until `upgrade finalize`", name, path);
+    return true;
+}
+
 /* By default, a task and its replacement do not write to one volume at the same time. */
-static bool review_volumes(struct control_submission *s, const struct image_settings *image, const char *name)
+static bool review_volumes(struct control_submission *s, const struct image_settings *image, const char *name,
+                           bool is_own_program, bool had_volumes)
 {
     struct sched_draft *d = &s->draft;
     struct sched_volume *given = NULL;
     uint32_t count = 0;
-    bool writes = image_declares_data(image);
+    bool writes = is_own_program && image_declares_data(image);
     SCHED_EACH_ITEM(item, &d->spec, SCHED_VOLUME)
     {
         if (!given)
@@ -115,20 +134,18 @@ static bool review_volumes(struct control_submission *s, const struct image_sett
         }
         writes |= !given[count++].is_read_only;
     }
-    const bool is_changed = sched_draft_has(d, "volume") || !s->updated_job;
-    if (writes && is_changed && d->spec.restart == JOB_RESTART_ALWAYS && !sched_draft_has(d, "overlap"))
-        d->spec.overlap = SCHED_OVERLAP_NO;
-    for (const char *path = NULL;;) {
-        path = image_next_lost_volume(image, given, count, path);
-        if (!path)
-            break;
-        control_warn(s->control, IMAGE_LOST_VOLUME_FORMAT, name, path, path);
-    }
+    const char *declared = image_next_own_volume(image, given, count, NULL);
     free(given);
+    if (declared && !supply_volumes(s, name, declared, is_own_program, had_volumes))
+        return false;
+    const bool has_volumes = d->spec.from_image & SCHED_VOLUMES_FROM_IMAGE;
+    const bool is_changed = sched_draft_has(d, "volume") || !s->updated_job || (has_volumes && !had_volumes);
+    if ((writes || has_volumes) && is_changed && d->spec.restart == JOB_RESTART_ALWAYS &&
+        !sched_draft_has(d, "overlap"))
+        d->spec.overlap = SCHED_OVERLAP_NO;
     return true;
 }
 
-/* The settings describe the image's own program, so a job that runs another one gets none. */
 static err_t read_image(struct control_submission *s, const struct sched_spec *kept, struct image_settings *image,
                         const char *name)
 {
@@ -141,19 +158,22 @@ static err_t read_image(struct control_submission *s, const struct sched_spec *k
         image_settings_read(keeps_image ? cluster_account(kept->classes) : callers_account(s->control), hash, image);
     if (error)
         return control_fail(s->control, E_IO, "%s: %s", name, image_store_error(error));
-    if (!image_chooses_program(image,
-                               sched_item_next(spec, SCHED_ARG, NULL) || sched_item_next(spec, SCHED_FILE_ARG, NULL)))
-        image->bytes = 0;
     return E_OK;
 }
 
+/* The stop signal and the health check describe the image's own program, so a job that runs another gets neither. */
 err_t image_settings_apply(struct control_submission *s, const struct sched_spec *kept)
 {
     struct image_settings image = {0};
+    const struct sched_spec *spec = &s->draft.spec;
+    const bool had_volumes = spec->from_image & SCHED_VOLUMES_FROM_IMAGE;
     drop_earlier(&s->draft);
     const char *item = sched_item_next(&s->draft.spec, SCHED_IMAGE, NULL), *name = item ? item + IMAGE_HASH_CHARS : "";
     err_t err = read_image(s, kept, &image, name);
-    if (!err && (!supply_all(s, &image) || !review_volumes(s, &image, name)))
+    const bool is_own_program = image_chooses_program(&image, sched_item_next(spec, SCHED_ARG, NULL) ||
+                                                                  sched_item_next(spec, SCHED_FILE_ARG, NULL));
+    if (!err &&
+        ((is_own_program && !supply_all(s, &image)) || !review_volumes(s, &image, name, is_own_program, had_volumes)))
         err = E_INVALID;
     free(image.text);
     drop_unused(&s->draft);

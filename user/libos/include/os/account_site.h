@@ -10,6 +10,7 @@
 #define OWNER_UNMAPPED 65530u /* shown for a site id that nobody here has. Not 65534, which is the user role */
 #define UNMAPPED_NAME  "nobody"
 
+#define ADMIN_HOME         ACCOUNT_HOMES "/root"
 #define ACCOUNT_HOME_BYTES 256u /* with the terminator */
 
 /* Cluster keys. Numbers are decimal. A user is an account, or OWNER_ADMIN. A group is one of

@@ -9,10 +9,6 @@ struct image_settings {
     uint32_t bytes;
 };
 
-/* The warning about a result of image_next_lost_volume(). It takes the image's name, and the path twice. */
-#define IMAGE_LOST_VOLUME_FORMAT                                                                                       \
-    "warning: %s declares %s as a volume, and its files will not persist; add --volume /data/PATH:%s"
-
 /* Reads all of the bytes. Returns 0 or an errno value: EBADMSG if the file ends too early. */
 int image_read_at(int fd, uint64_t offset, void *to, size_t bytes);
 /* Blocks. Returns 0 or an errno value. The caller frees the text. */
@@ -24,6 +20,9 @@ bool image_declares_data(const struct image_settings *settings);
 bool image_has_entry_point(const struct image_settings *settings);
 /* Whether its entry point or its default command runs. */
 bool image_chooses_program(const struct image_settings *settings, bool has_words);
-/* The next declared volume after `path` whose files end with the layer, if the image chooses the program. */
-const char *image_next_lost_volume(const struct image_settings *settings, const struct sched_volume *given,
-                                   uint32_t count, const char *path);
+/* Whether it lies in /tmp, /run or the like, whose files nobody expects to last. */
+bool image_path_is_temporary(const char *path);
+/* The next declared volume after `path` that needs a folder of its own: no other volume covers it, nor does the
+ * cluster's /data, and it is not temporary. */
+const char *image_next_own_volume(const struct image_settings *settings, const struct sched_volume *given,
+                                  uint32_t count, const char *path);

@@ -13,6 +13,9 @@
 #define IMAGE_OF_DEFAULT "default"
 #define IMAGE_OF_WORDS   "words"
 
+/* In a specification's `from_image`, from LEVEL_KEPT_RESULTS on: the volumes that the image declares get folders. */
+#define SCHED_VOLUMES_FROM_IMAGE (1u << 6)
+
 /* With `image run --join`, this descriptor may be the root of a running task. */
 #define IMAGE_JOINED_FD 3
 
@@ -27,11 +30,13 @@ enum image_start {
  * into the arguments. NULL: out of memory. */
 char **image_command(const char *hash, enum image_start start, const struct sched_spec *spec, char *const *words);
 
-/* The same for a task of a submitted job, or for its health check or `job exec`, that starts in `directory`. */
-char **image_task_command(const struct sched_spec *spec, bool is_check, const char *directory, char *const *words);
+/* The same for a task of a submitted job, or for its health check or `job exec`, that starts in `directory`. Its
+ * scratch directory identifies the task. */
+char **image_task_command(const struct sched_spec *spec, const char *scratch, bool is_check, const char *directory,
+                          char *const *words);
 
 /* The same for a task that only holds its node. No entry point runs. */
-char **image_holder_command(const struct sched_spec *spec, const char *directory, char *const *words);
+char **image_holder_command(const struct sched_spec *spec, const char *scratch, const char *directory, char *const *words);
 
 /* Blocks. This node's image server and name space. The caller closes both handles, unless it fails. */
 err_t image_reach_server(handle_t *service_out, handle_t *names_out);

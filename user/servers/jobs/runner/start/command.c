@@ -108,10 +108,10 @@ static char **holder_command(const char *caller)
 }
 
 /* It stays in the job's image, so that the member's steps have one writable layer. */
-static char **member_holder_command(const struct sched_spec *spec, const char *image, const char *directory)
+static char **member_holder_command(const struct task *task, const char *image, const char *directory)
 {
     char *const words[] = {image ? MOUNT_OUTSIDE TASK_START_PROGRAM : TASK_START_PROGRAM, "--hold", "--member", NULL};
-    return image_holder_command(spec, directory, words);
+    return image_holder_command(&task->job->spec, task->scratch, directory, words);
 }
 
 char **task_command(const struct task *task, bool is_check, struct emptying emptying, const char *directory,
@@ -121,16 +121,16 @@ char **task_command(const struct task *task, bool is_check, struct emptying empt
     const char *image = sched_item_next(spec, SCHED_IMAGE, NULL), *caller = sched_item_next(spec, SCHED_CALLER, NULL);
     char **inner, **command;
     if (task_only_holds(task) && !is_check && sched_has_members(spec))
-        return member_holder_command(spec, image, directory);
+        return member_holder_command(task, image, directory);
     if (task_only_holds(task) && !is_check)
         return holder_command(task->row.rank ? NULL : caller);
     if (!needs_start(spec, is_check) && !task->works_on_nfs)
-        return image_task_command(spec, is_check, directory, words);
+        return image_task_command(spec, task->scratch, is_check, directory, words);
     if (image && !image[IMAGE_HASH_CHARS]) {
         inner = behind_start(MOUNT_OUTSIDE TASK_START_PROGRAM, task, is_check, emptying, words);
-        command = inner ? image_task_command(spec, is_check, directory, inner) : NULL;
+        command = inner ? image_task_command(spec, task->scratch, is_check, directory, inner) : NULL;
     } else {
-        inner = image_task_command(spec, is_check, directory, words);
+        inner = image_task_command(spec, task->scratch, is_check, directory, words);
         command = behind_start(TASK_START_PROGRAM, task, is_check, emptying, inner);
     }
     free(inner);
