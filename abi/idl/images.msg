@@ -112,3 +112,13 @@ op table 60 "On a root: as known_paths, and also a timed grant for the user's ta
   out u64 inode_base
   out bytes changes[512]
   fail E_NOT_SUPPORTED
+
+op written 70 "On a root: the next file after `after` that programs have written in `directory` or in a declared volume. An empty `directory` is the image's own; `has_directory`: there is one. An empty `path` is the end, and its part below the directory begins at `start`"
+  in  bool with_directories
+  in  string directory[1023]
+  in  string after[1023]
+  out bool has_directory
+  out bool is_in_volume
+  out u32 start
+  out string path[1023]
+  fail E_NO_ENTRY, E_TOO_LONG, E_IO, E_FULL, E_NO_MEMORY

@@ -120,3 +120,9 @@ op processes 110 "For the agents of an MPI job that has a task on this node: the
   in  handle authority
   out handle endpoint
   fail E_NOT_FOUND, E_NO_RIGHT, E_NO_MEMORY
+
+op offer_root 120 "From this node: the root of the task that has this scratch directory. The runner holds its layer until the task's files are kept"
+  in  string scratch[63]
+  in  handle authority
+  in  handle root
+  fail E_NOT_FOUND, E_NO_RIGHT, E_ACCESS, E_FULL, E_NO_MEMORY

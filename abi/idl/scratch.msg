@@ -71,7 +71,7 @@ op begin 30 "For the job server: makes a task's directory, and `area` on it. Wit
   out string directory[63]
   fail E_NO_ENTRY, E_NOT_DIRECTORY, E_EXISTS, E_FULL, E_INVALID
 
-op end 31 "For the job server: removes a task's view unless that is empty, then the files of its directory that `names` lists, each ended by 0, and then that directory"
+op end 31 "For the job server: removes a task's view unless that is empty, then the unchanged clones in its directory that `names` lists, each ended by 0, and then that directory"
   in  string view[63]
   in  string path[63]
   in  bytes names[3800]

@@ -211,7 +211,7 @@ def test_links_in_a_tasks_directories_lead_the_job_server_nowhere(cluster, alice
     shell(cluster, "mkdir /tmp/kept; seq 7 9 >/tmp/kept/secret; chmod 600 /tmp/kept/secret")
     task = "echo $SHOAL_ITEM; mkdir -p a/b; ln -s /tmp/kept a/b/link; ln -sf /tmp/kept/secret $SHOAL_FILES/list.lines"
     ok(alice(f"cd /tmp; seq 3 >list; run --job --wait --name links --node 1 --each list --max-running 1 '{task}'"))
-    assert ok(alice("job logs links")) == "1\n2\n3\n"
+    assert ok(alice("job logs --stdout links")) == "1\n2\n3\n"
     cluster.wait_until(lambda: shell(cluster, "cd /tmp/.jobs; echo *") == "*\n", "the directories are removed", HANG_S)
     assert shell(cluster, "cat /tmp/kept/secret") == "7\n8\n9\n"
 

@@ -52,6 +52,9 @@ cli_reader read_volume; /* its context is a struct binds */
 /* For a process that has entered a root from the directory `callers`. No entry point runs. */
 _Noreturn void run_as_root(const struct image_settings *given, const char *callers, bool has_volume, char **command);
 
+/* keep.c */
+int keep_command(char **words);
+
 /* login.c. `command` NULL: a login shell. Returns only after a failure. */
 int login_command(const char *name, char *command, bool runs_rc);
 /* `account` NULL: the caller's own environment. */
@@ -78,8 +81,8 @@ struct volume {
     bool is_of_task;
     bool is_joined; /* another process has made the folders */
 };
-/* Adds those that have no --volume, except /data, and fills the new ones. The root must have no volume yet, unless it is
- * joined. */
+/* Adds those that have no --volume, except /data, and fills the new ones. The root must have no volume yet, unless it
+ * is joined. */
 struct binds;
 void volumes_add_declared(const struct volume *v, const struct image_settings *settings, struct binds *b);
 /* Creates the folder for /data and attaches it. */

@@ -64,6 +64,8 @@ static int image_command_line(int argc, char **argv)
     const char *verb = argc > 1 ? argv[1] : "list";
     if (strcmp(verb, "run") == 0)
         return run_command(argv + 2);
+    if (strcmp(verb, "keep") == 0)
+        return keep_command(argv + 2);
     if (strcmp(verb, "--help") == 0)
         return fputs(usage_text, stdout) < 0;
     if (strcmp(verb, "build") == 0)

@@ -92,6 +92,20 @@ static void share_layer(const char *hash, bool is_step, const char *directory)
     os_handle_close(server);
 }
 
+/* Without this, the task's results would end with its last process. */
+static void offer_root(const char *scratch)
+{
+    const handle_t cluster = os_startup_handle(STARTUP_CLUSTER);
+    handle_t server;
+    err_t err = cluster_jobs_server(cluster, DEADLINE_NEVER, 0, &server);
+    if (!err) {
+        err = jobs_offer_root(server, DEADLINE_NEVER, scratch, cluster, shoal_root());
+        os_handle_close(server);
+    }
+    if (err && err != E_NOT_FOUND) /* the task has ended, and this process only writes a notice */
+        errx(STATUS_CANNOT_RUN, "the job server cannot keep the task's files: %s", os_error_text(err));
+}
+
 /* False: the task has no root of this image. */
 static bool join_task(const char *hash)
 {
@@ -216,6 +230,8 @@ static bool enter(const char *name, struct options *o, const char *directory, bo
     }
     if (!o->joins && !is_apart)
         share_layer(hash, o->inherit, directory);
+    if (o->task)
+        offer_root(o->task);
     return binds_export(&o->binds);
 }
 

@@ -114,6 +114,9 @@ err_t shared_update(struct layer *l, const char *path, bool copies);
 err_t serve_begin_build(struct request *r, const struct images_begin_build_in *in, struct images_begin_build_out *out);
 err_t serve_end_build(struct request *r, const struct images_end_build_in *in, struct images_end_build_out *out);
 
+/* written.c */
+err_t serve_written(struct request *r, const struct images_written_in *in, struct images_written_out *out);
+
 /* stores.c */
 void stores_start_cleaning(void);
 /* Blocks. Errors as for images.make_store. */

@@ -126,6 +126,11 @@ static err_t handle_layer(struct request *r, const struct jobs_layer_in *in, str
     return err;
 }
 
+static err_t handle_offer_root(struct request *r, const struct jobs_offer_root_in *in, struct jobs_offer_root_out *out)
+{
+    return runner_offer_root(classes_of(in->authority), r, in);
+}
+
 static err_t handle_exec(struct request *r, const struct jobs_exec_in *in, struct jobs_exec_out *out)
 {
     if (!reply_may_reach(r->reply, REACH_WORK, 0))
@@ -198,6 +203,7 @@ int main(void)
                                                 .evacuate = handle_evacuate,
                                                 .signal = handle_signal,
                                                 .layer = handle_layer,
+                                                .offer_root = handle_offer_root,
                                                 .exec = handle_exec,
                                                 .processes = handle_processes,
                                                 .stacks = handle_stacks,

@@ -104,6 +104,7 @@ uint32_t runner_shut_down(bool *is_patient_out);
 err_t arrival_offer(const struct task_row *row, handle_t *stream_out, handle_t *done_out);
 err_t output_write(uint64_t badge, const char *bytes, uint32_t count);
 err_t runner_signal(uint32_t classes, const struct jobs_signal_in *in, uint32_t *tasks_out);
+err_t runner_offer_root(uint32_t classes, struct request *r, const struct jobs_offer_root_in *in);
 err_t runner_layer(uint32_t classes, struct request *r, const struct jobs_layer_in *in, handle_t *root_out);
 err_t runner_exec(uint32_t classes, const struct jobs_exec_in *in, struct jobs_exec_out *out);
 err_t runner_processes(uint32_t classes, const struct jobs_processes_in *in, handle_t *service_out);

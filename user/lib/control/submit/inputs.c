@@ -206,6 +206,13 @@ static void warn_if_local(const struct control_submission *s, const char *word)
                      word);
 }
 
+/* As works_in_tmp() of the runner. Files in any other default directory are kept. */
+static bool starts_in_tmp(const struct control_submission *s)
+{
+    return !s->directory && !s->input_count && !s->draft.spec.mpi &&
+           !sched_item_next(&s->draft.spec, SCHED_IMAGE, NULL) && !user_is_account(callers_account(s->control));
+}
+
 /* The copy that a word of a command line stands for, or NULL. Sets s->draft.error on failure. */
 static const struct input *copy_for_word(struct control_submission *s, const struct shell_word *word, bool follows_cd)
 {
@@ -213,7 +220,7 @@ static const struct input *copy_for_word(struct control_submission *s, const str
     snprintf(text, sizeof text, "%.*s", (int)word->bytes, word->at);
     if (word->role == WORD_OUTPUT) {
         const bool is_local_to_node = text[0] == '/' ? sched_path_is_under(text, "/tmp") && !path_is_in_volume(s, text)
-                                                     : !s->directory && !follows_cd;
+                                                     : !follows_cd && starts_in_tmp(s);
         if (is_local_to_node)
             control_warn(s->control,
                          "warning: %s is written to temporary storage on the task's node; use a path in " STORE_MOUNT,

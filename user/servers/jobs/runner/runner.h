@@ -169,6 +169,7 @@ struct task {
     uint64_t stored_steps; /* records of its step log */
     handle_t layer;        /* see layer.c */
     char layer_image[SCHED_HASH_CHARS + 1];
+    handle_t results_root;      /* see results.c */
     handle_t membership;        /* see addresses.h */
     const char *item;           /* its line of --each, in PHASE_RUNNING */
     struct running_exec *execs; /* see exec.c */
@@ -219,9 +220,15 @@ int list_index(struct local_job *job);
 int list_item(const struct task *task, char **item_out);
 int scratch_make(struct task *task);
 uint64_t scratch_bytes(const struct task *task);
-void scratch_remove(struct task *task); /* with directory_keep_files() */
+void scratch_remove(struct task *task); /* with results_keep() and directory_keep_files() */
+
+/* results.c: both block. The first is for a restored task, before it runs. The second releases the task's layer. */
+err_t results_follow_restored(struct task *task);
+void results_keep(struct task *task, bool has_scratch_files);
 
 /* directory.c: the last two block. */
+void task_fail_to_keep(struct task *task, const char *what, const char *why); /* it then has not succeeded */
+bool task_has_no_other_directory(const struct task *task); /* than its scratch directory, or its image's */
 bool task_needs_view(const struct task *task);
 const char *task_directory(const struct task *task); /* where it starts */
 err_t directory_check(struct task *task);            /* a failure is noted in its log */
@@ -255,6 +262,8 @@ err_t task_launch(struct task *task, const char *item);
 /* `logged`: its output goes to the task's standard error. */
 err_t health_check_launch(const struct task *task, const char *item, bool logged, struct spawned *check_out);
 err_t emptying_launch(const struct task *task, const char *item, struct emptying emptying, struct spawned *process_out);
+/* A program of Shoal's with the task's role, which writes to the task's log. `root`, if any, is its IMAGE_JOINED_FD. */
+err_t helper_launch(const struct task *task, char *const *words, handle_t root, struct spawned *process_out);
 
 /* shared_output.c: blocks. Before the task's launch. A failure is noted in its log. */
 err_t shared_output_empty(struct task *task, const char *item);

@@ -184,7 +184,6 @@ static void run(struct task *task)
     task->usage.ended_ms = unix_ms();
     samples_finish(task);
     os_handle_close(task->process.control);
-    os_handle_close(task->layer);
     addresses_leave(task);
     steps_finish(task);
     notice_write(task, item);
@@ -198,6 +197,7 @@ static void run(struct task *task)
     if (task->keeping.has_left)
         movable_remove_files(task);
     scratch_remove(task);
+    os_handle_close(task->layer);
     archive_log(task);
     watched_finish(task);
     const bool was_preempted = task->row.stop == TASK_STOP_PREEMPT && task->terminate_at && !task->stop_cause;

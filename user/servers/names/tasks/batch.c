@@ -44,7 +44,8 @@ err_t tasks_end(struct request *r, const struct scratch_end_in *in, struct scrat
         if (strlen(name) > PATH_PART_MAX || strchr(name, '/')) /* a link of the task's could lead elsewhere */
             continue;
         base_format(path, sizeof path, "%s/%s", in->path, name);
-        (void)remove_path(r, path, false);
+        if (tasks_is_unchanged_clone(path))
+            (void)remove_path(r, path, false);
     }
     return remove_path(r, in->path, true);
 }

@@ -4,6 +4,7 @@
 #include "memory/memory.h"
 #include "paths/paths.h"
 
+#include <base/time_units.h>
 #include <base/try.h>
 #include <os/syscall.h>
 
@@ -71,6 +72,9 @@ err_t tasks_usage(struct request *r, const struct names_usage_in *in, struct nam
     return E_OK;
 }
 
+/* The fraction of a second in a clone's modification time. Any write replaces this mark, and a move keeps it. */
+#define CLONE_MARK_NS 1u
+
 static err_t copy_contents(uint32_t from, uint32_t to)
 {
     const uint64_t now_ns = memfs.nodes[to].modified_ns;
@@ -97,10 +101,22 @@ err_t tasks_clone(struct request *r, const struct names_clone_in *in, struct nam
     struct memfs_node *copy = &memfs.nodes[to];
     memfs_set_owner(&memfs, to, source->user);
     copy->group = source->group;
-    if (source->bytes > COPIED_BYTES_MAX && mapping_clone(source, copy))
-        return E_OK;
-    err_t err = copy_contents(from, to);
+    err_t err = E_OK;
+    if (source->bytes <= COPIED_BYTES_MAX || !mapping_clone(source, copy))
+        err = copy_contents(from, to);
     if (err)
         memfs_unlink(&memfs, to, copy->modified_ns);
+    else
+        copy->modified_ns = copy->modified_ns / NS_PER_S * NS_PER_S + CLONE_MARK_NS;
     return err;
+}
+
+bool tasks_is_unchanged_clone(const char *path)
+{
+    uint32_t n;
+    if (tree_find_node(path, E_INVALID, &n))
+        return false;
+    struct memfs_node *node = &memfs.nodes[memfs_content(&memfs, n)];
+    mapping_note_stores(node);
+    return node->kind == FILE_REGULAR && node->modified_ns % NS_PER_S == CLONE_MARK_NS;
 }

@@ -30,6 +30,7 @@ err_t tasks_reserve(struct request *r, const struct names_reserve_in *in, struct
 err_t tasks_sponsor(struct request *r, const struct names_sponsor_in *in, struct names_sponsor_out *out);
 err_t tasks_usage(struct request *r, const struct names_usage_in *in, struct names_usage_out *out);
 err_t tasks_clone(struct request *r, const struct names_clone_in *in, struct names_clone_out *out);
+bool tasks_is_unchanged_clone(const char *path);
 err_t tasks_find_directory(const char *text, uint32_t *dir_out);
 /* Lets the caller's reservation pay for the file, if there is no other space for `count` more bytes. */
 void tasks_before_write(const struct request *r, uint32_t node, uint64_t count);

@@ -9,6 +9,9 @@ struct image_settings {
     uint32_t bytes;
 };
 
+/* Python writes it beside each module that it imports, so it is no result of a task. */
+#define IMAGE_CACHE_DIRECTORY "__pycache__"
+
 /* Reads all of the bytes. Returns 0 or an errno value: EBADMSG if the file ends too early. */
 int image_read_at(int fd, uint64_t offset, void *to, size_t bytes);
 /* Blocks. Returns 0 or an errno value. The caller frees the text. */

@@ -16,8 +16,10 @@
 /* In a specification's `from_image`, from LEVEL_KEPT_RESULTS on: the volumes that the image declares get folders. */
 #define SCHED_VOLUMES_FROM_IMAGE (1u << 6)
 
-/* With `image run --join`, this descriptor may be the root of a running task. */
+/* With `image run --join`, this descriptor may be the root of a running task. So it is with `image keep --layer`. */
 #define IMAGE_JOINED_FD 3
+
+#define IMAGE_KEEP_LATER 75u /* the exit status of `image keep` while /data is full or unavailable */
 
 enum image_start {
     IMAGE_FRESH,          /* the image's environment, directory and entry point apply */
@@ -36,7 +38,8 @@ char **image_task_command(const struct sched_spec *spec, const char *scratch, bo
                           char *const *words);
 
 /* The same for a task that only holds its node. No entry point runs. */
-char **image_holder_command(const struct sched_spec *spec, const char *scratch, const char *directory, char *const *words);
+char **image_holder_command(const struct sched_spec *spec, const char *scratch, const char *directory,
+                            char *const *words);
 
 /* Blocks. This node's image server and name space. The caller closes both handles, unless it fails. */
 err_t image_reach_server(handle_t *service_out, handle_t *names_out);

@@ -244,7 +244,14 @@ int movable_restore(struct task *task, const char *item, uint64_t number, bool i
                             0};
     task->keeping.is_restored = true;
     int status = prepare_to_go_back(task, item, is_exact, reason);
-    return status ? status : mover_run(task, "restore", number, first_journal(task), options, reason);
+    if (!status)
+        status = mover_run(task, "restore", number, first_journal(task), options, reason);
+    if (status)
+        return status;
+    const err_t err = results_follow_restored(task);
+    if (err)
+        snprintf(reason, MOVE_REASON_MAX + 1, "cannot hold its layer: %s", os_error_text(err));
+    return err ? MOVER_FAILED : 0;
 }
 
 /* The same, with its log. Nothing is left of it after a failure. */

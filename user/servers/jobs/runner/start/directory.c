@@ -28,6 +28,11 @@ static bool works_in_tmp(const struct local_job *job)
            !sched_item_next(&job->spec, SCHED_IMAGE, NULL) && !job->spec.mpi;
 }
 
+bool task_has_no_other_directory(const struct task *task)
+{
+    return !sched_spec_directory(&task->job->spec) && !works_in_tmp(task->job);
+}
+
 bool task_needs_view(const struct task *task)
 {
     const struct sched_spec *spec = &task->job->spec;
@@ -70,7 +75,7 @@ struct leaving {
     char first_replaced[128];
 };
 
-static void fail_to_keep(struct task *task, const char *what, const char *why)
+void task_fail_to_keep(struct task *task, const char *what, const char *why)
 {
     output_note(task, "cannot keep %s: %s", what, why);
     if (task->end.cause == EXIT_EXITED && !task->end.code)
@@ -159,7 +164,7 @@ static err_t give_way(const struct leaving *l, const char *path, const char *tar
         return err;
     output_note(l->task, "this task has not seen the contents of %s on node %u, so its own file is %s", target,
                 l->task->row.node, beside);
-    fail_to_keep(l->task, target, "it exists; use an absolute path to update it");
+    task_fail_to_keep(l->task, target, "it exists; use an absolute path to update it");
     return E_OK;
 }
 
@@ -217,7 +222,7 @@ static int move_entry(const char *path, void *context)
     const err_t err = move_file(l, path, target);
     os_mutex_unlock(&moving);
     if (err && err != E_NOT_EMPTY)
-        fail_to_keep(l->task, target, os_error_text(err));
+        task_fail_to_keep(l->task, target, os_error_text(err));
     free(target);
     return err == E_NOT_EMPTY ? store_each_entry(path, move_entry, context) : 0;
 }
@@ -244,7 +249,7 @@ static void move_to_tmp(struct task *task)
         pause_ms(RETRY_MS);
     }
     if (err || error)
-        fail_to_keep(task, "its files in " TMP_MOUNT, err ? os_error_text(err) : strerror(error));
+        task_fail_to_keep(task, "its files in " TMP_MOUNT, err ? os_error_text(err) : strerror(error));
     if (l.replaced)
         note_replaced(&l);
     os_handle_close(role.handles[STARTUP_NAMES]);

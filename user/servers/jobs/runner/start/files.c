@@ -138,7 +138,14 @@ int scratch_make(struct task *task)
     return error;
 }
 
-/* Most tasks leave only their inputs, and a walk of the tree costs a dozen calls more. It also ends the task's view. */
+static bool remove_with(const struct task *task, const char *names, size_t bytes)
+{
+    const char *view = strcmp(task->view, task->scratch) != 0 ? task->view : "";
+    return scratch_end(node_names(), DEADLINE_NEVER, view, task->scratch, names, (uint32_t)bytes) == E_OK;
+}
+
+/* Most tasks leave only their inputs, and a walk of the tree costs a dozen calls more. It also ends the task's view.
+ * False: the task has left other files, or has changed an input. Only those are still there. */
 static bool remove_without_walk(const struct task *task)
 {
     char names[SCRATCH_END_NAMES_MAX];
@@ -146,17 +153,22 @@ static bool remove_without_walk(const struct task *task)
     SCHED_EACH_ITEM(input, &task->job->spec, SCHED_FILE)
     {
         const char *name = input + SCHED_HASH_CHARS;
-        if (strlen(name) >= sizeof names - used)
-            break;
-        used = (size_t)(stpcpy(names + used, name) + 1 - names);
+        if (strlen(name) >= sizeof names - used) {
+            if (remove_with(task, names, used))
+                return true;
+            used = 0;
+        }
+        if (strlen(name) < sizeof names)
+            used = (size_t)(stpcpy(names + used, name) + 1 - names);
     }
-    const char *view = strcmp(task->view, task->scratch) != 0 ? task->view : "";
-    return scratch_end(node_names(), DEADLINE_NEVER, view, task->scratch, names, (uint32_t)used) == E_OK;
+    return remove_with(task, names, used);
 }
 
 void scratch_remove(struct task *task)
 {
-    if (!task->scratch[0] || remove_without_walk(task))
+    const bool is_removed = !task->scratch[0] || remove_without_walk(task);
+    results_keep(task, !is_removed);
+    if (is_removed)
         return;
     (void)reserve_files(task, 0);
     directory_keep_files(task);

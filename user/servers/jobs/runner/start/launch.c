@@ -329,6 +329,19 @@ err_t emptying_launch(const struct task *task, const char *item, struct emptying
     return launch(task, item, FOR_EMPTYING, NULL, emptying, process_out);
 }
 
+err_t helper_launch(const struct task *task, char *const *words, handle_t root, struct spawned *process_out)
+{
+    struct spawn s = {.path = words[0],
+                      .arguments = words,
+                      .environment = (char *[]){NULL},
+                      .directory = "/",
+                      .contained = true,
+                      .deadline = os_deadline_ms(START_MS)};
+    if (root)
+        os_spawn_fd(&s, IMAGE_JOINED_FD, root);
+    return spawn_with_handles(&s, task, FOR_NOTICE, process_out);
+}
+
 static err_t spawn_within(struct spawn *s, const struct task *task, struct spawned *process_out)
 {
     const handle_t root = pass_root(s, task);
