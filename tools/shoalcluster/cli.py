@@ -289,12 +289,12 @@ def stay_at_a_console(cluster):
 
 def attach_console(cluster, node, fresh=False):
     """The terminal becomes the machine's console, until ^] (True) or until the machine is off.
-    fresh: shows a new prompt in place of the console's last lines."""
+    fresh: starts a new shell in the admin's home, in place of the console's last lines."""
     with Connection(cluster.control_path()) as connection:
         connection.send("console", node=node, **({"replay": 0} if fresh else {}))
         connection.last_answer()
         if fresh:
-            connection.socket.sendall(b"\r")
+            connection.socket.sendall(b"exec login\r")
         raw = sys.stdin.isatty()
         saved = termios.tcgetattr(sys.stdin) if raw else None
         try:

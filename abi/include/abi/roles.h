@@ -25,7 +25,7 @@
 #define ACCOUNT_ID_KEYS   ".shoal/accounts/id/"
 #define ACCOUNT_NAME_MAX  63u
 #define ACCOUNT_HOMES     "/data/home"
-#define ROLES_HOME        "/tmp" /* of the admin role and the user role */
+#define ROLES_HOME        "/tmp" /* of the user role, and where programs of the access server start by default */
 
 /* Where an account's id is, both in a badge with BADGE_USER_ROLE and in the classes of a cluster handle. */
 #define ACCOUNT_SHIFT 16

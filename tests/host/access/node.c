@@ -7,6 +7,7 @@
 
 #include <base/levels.h>
 #include <base/try.h>
+#include <cli/home.h>
 #include <errno.h>
 #include <idl/control.h>
 #include <idl/file.h>
@@ -269,4 +270,10 @@ WRAP(int, chmod, (const char *path, mode_t mode))
 WRAP(int, unlink, (const char *path))
 {
     return answer_change(__real_unlink(path));
+}
+
+const char *admin_home_choose(bool waits, char notice_out[ADMIN_HOME_NOTICE_BYTES])
+{
+    notice_out[0] = 0;
+    return "/tmp";
 }

@@ -185,7 +185,7 @@ def command(client, *words, path="/v1/commands"):
 @pytest.mark.gate
 def test_commands_run_with_the_tokens_role(cluster, api, user):
     assert command(user, "printf", "%s", AWKWARD) == (0, AWKWARD, "")
-    assert command(api, "id -u; pwd >&2; yes é | head -n 9000; exit 3") == (3, "0\n" + "é\n" * 9000, "/tmp\n")
+    assert command(api, "id -u; pwd >&2; yes é | head -n 9000; exit 3") == (3, "0\n" + "é\n" * 9000, "/data/home/root\n")
     assert "admin role" in command(user, "access", "list")[2]
     assert command(user, "nothing", "x")[0] == 127
     user.connection.request("POST", "/v1/commands", '{"command": ["echo started; sleep 4321; true"]}',

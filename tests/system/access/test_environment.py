@@ -104,7 +104,7 @@ def test_the_owner_learns_of_an_admins_reset(cluster, alice):
 
 def test_an_admin_keeps_its_home(people):
     ok(people["boss"]("echo kept >~/notes"))
-    assert ok(people["boss"]("cat ~/notes")) == fetch(people["boss"], "/root/notes") == "kept\n"
+    assert ok(people["boss"]("cat ~/notes")) == fetch(people["boss"], "/data/home/root/notes") == "kept\n"
 
 
 @pytest.mark.parametrize("name", ["alice", "boss", "guest"])

@@ -238,7 +238,7 @@ def test_idle_session_sleeps_and_disconnect_ends_its_command(cluster):
 
 
 def test_background_program_outlives_the_session(cluster):
-    ok(cluster.ssh(1, "mkfifo go; (read word <go; put survivor $word) >/dev/null 2>&1 &"))
+    ok(cluster.ssh(1, "cd /tmp; mkfifo go; (read word <go; put survivor $word) >/dev/null 2>&1 &"))
     cluster.wait_until(lambda: "access" not in shell(cluster, "ps"), "the connection's server ends", HANG_S)
     shell(cluster, "echo alive >/tmp/go")
     cluster.wait_until(lambda: "alive" in cluster.exec(1, "get survivor").text, "the program continues", HANG_S)
@@ -278,9 +278,9 @@ def test_client_gets_the_status_and_the_signal(user):
 
 def test_rc_runs_before_the_command(cluster, user, tmp_path):
     shell(cluster, "mkdir /tmp/planted; chmod 777 /tmp/planted")
-    for attempt in "mkdir ~/.ssh", "ln -s planted ~/.ssh", "mkdir ~/own && mv ~/own ~/.ssh":  # the roles share a home
+    for attempt in "mkdir ~/.ssh", "ln -s planted ~/.ssh", "mkdir ~/own && mv ~/own ~/.ssh":  # all its people share that home
         assert b"Permission denied" in user(attempt).stderr
-    ok(cluster.ssh(1, "mkdir ~/.ssh; cat >~/.ssh/rc", b'echo "rc $SHOAL_ROLE $(cat)."; echo noise >&2; export KEPT=1; exit 9\n'))
+    ok(cluster.ssh(1, "mkdir ~/.ssh /tmp/.ssh; tee /tmp/.ssh/rc >~/.ssh/rc", b'echo "rc $SHOAL_ROLE $(cat)."; echo noise >&2; export KEPT=1; exit 9\n'))
     try:
         done = cluster.ssh(1, "cat; echo $KEPT; exit 3", b"input")
         assert (done.returncode, done.stdout, done.stderr) == (3, b"rc admin .\ninput\n", b"noise\n")
@@ -289,7 +289,7 @@ def test_rc_runs_before_the_command(cluster, user, tmp_path):
         (tmp_path / "sent").write_text("text\n")
         ok(user.copy(tmp_path / "sent", "/tmp/own/"))
     finally:
-        shell(cluster, "rm -r /tmp/.ssh /tmp/own /tmp/planted")
+        shell(cluster, "rm -r /data/home/root/.ssh /tmp/.ssh /tmp/own /tmp/planted")
 
 
 def test_login_works_after_the_network_server_restarts(cluster):

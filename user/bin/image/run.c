@@ -34,9 +34,9 @@ struct options {
     struct binds binds;
     const char *task;   /* the scratch directory of the task that it is */
     bool keeps_volumes; /* it is such a task, or joins one, with SCHED_VOLUMES_FROM_IMAGE */
-    bool joins;    /* see IMAGE_JOINED_FD */
-    bool is_login; /* the image's directory does not apply */
-    bool inherit;  /* the caller was in this image: its environment and directory stay, and a root that it passed on */
+    bool joins;         /* see IMAGE_JOINED_FD */
+    bool is_login;      /* the image's directory does not apply */
+    bool inherit; /* the caller was in this image: its environment and directory stay, and a root that it passed on */
 };
 
 static char config[IMAGE_CONFIG_BYTES_MAX + IMAGES_CONFIG_TEXT_MAX];
@@ -284,6 +284,12 @@ int make_directories(char *path)
     return error;
 }
 
+/* After a failed chdir. The image's user may not enter an admin's home, for example. */
+static bool is_closed_to_user(const struct options *o)
+{
+    return errno == EACCES && !o->is_login && user_of(o);
+}
+
 /* Without a directory of the image's own, the program stays in the caller's. */
 static void apply_directory(const struct options *o, const char *callers, bool has_volume)
 {
@@ -297,7 +303,7 @@ static void apply_directory(const struct options *o, const char *callers, bool h
     snprintf(path, sizeof path, "%s%s", has_same_name ? "" : MOUNT_OUTSIDE, callers);
     if (wanted && !o->directory && access(wanted, F_OK) != 0)
         (void)make_directories(wanted);
-    if (chdir(wanted ? wanted : path) != 0 && (wanted || has_same_name || chdir("/") != 0))
+    if (chdir(wanted ? wanted : path) != 0 && (wanted || (has_same_name && !is_closed_to_user(o)) || chdir("/") != 0))
         err(STATUS_CANNOT_RUN, "%s", wanted ? wanted : path);
     set("PWD", shoal_directory_name(path));
 }

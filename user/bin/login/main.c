@@ -1,6 +1,8 @@
 /* What the supervisor starts on a terminal: the console's shell, the configured command, or with --agent the agent. */
 #include "agent.h"
 
+#include <cli/home.h>
+#include <err.h>
 #include <idl/file.h>
 #include <idl/terminal.h>
 #include <os/startup.h>
@@ -37,8 +39,22 @@ static int run_configured(const char *command)
     return status;
 }
 
+/* A console is for repairs too, and starts before /data does. So only a `login` that somebody has typed goes there. */
+static void enter_home(bool is_typed)
+{
+    char notice[ADMIN_HOME_NOTICE_BYTES] =
+        "Files in this directory end with the next reboot. `login` starts a shell in " ADMIN_HOME ".\n";
+    const char *home = is_typed ? admin_home_choose(true, notice) : admin_spare_home();
+    setenv("HOME", home, 1);
+    if (chdir(home) != 0)
+        err(1, "%s", home);
+    fputs(notice, stdout);
+    fflush(stdout);
+}
+
 int main(int argc, char **argv)
 {
+    const bool is_typed = getenv("HOME");
     setenv("PATH", "/bin", 0);
     setenv("HOME", "/tmp", 0);
     if (argc > 1 && strcmp(argv[1], "--agent") == 0)
@@ -49,7 +65,9 @@ int main(int argc, char **argv)
     const char *command = getenv("run");
     if (command)
         return run_configured(command);
-    show_banner();
+    if (!is_typed)
+        show_banner();
+    enter_home(is_typed);
     execl("/bin/sh", "sh", NULL);
     perror("login: /bin/sh");
     return 126;

@@ -1,9 +1,11 @@
 /* The user and group databases: root, the cluster's accounts, each with a group of its own, and their groups. Authority
  * comes from handles, not from user ids, so a process of the user role is root too. */
+#include <abi/info.h>
 #include <grp.h>
 #include <os/account.h>
 #include <os/account_site.h>
 #include <os/startup.h>
+#include <os/syscall.h>
 #include <pwd.h>
 #include <string.h>
 #include <unistd.h>
@@ -31,12 +33,22 @@ static uid_t id_of(const char *name)
     return os_account_id(os_startup_handle(STARTUP_CLUSTER), name, &account) ? NO_USER : account;
 }
 
+/* The user role has the id 0 too. */
+static bool is_admin(void)
+{
+    struct handle_info role = {0};
+    (void)os_handle_info(os_startup_handle(STARTUP_CONTROL), &role);
+    return badge_user(role.badge) == OWNER_ADMIN;
+}
+
 /* The buffer gets an account's home and its name. */
 int getpwuid_r(uid_t user, struct passwd *entry, char *buffer, size_t room, struct passwd **result)
 {
     char name[ACCOUNT_NAME_MAX + 1] = UNMAPPED_NAME, home[ACCOUNT_HOME_BYTES] = "/";
     *entry = root_user;
     *result = user == 0 ? entry : NULL;
+    if (user == 0 && is_admin())
+        entry->pw_dir = ADMIN_HOME;
     if (user != OWNER_UNMAPPED) {
         if (user == 0 || os_account_name(os_startup_handle(STARTUP_CLUSTER), user, name))
             return 0;

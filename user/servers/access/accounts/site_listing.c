@@ -53,7 +53,7 @@ static bool describe_user(const struct row *row, struct site_user *user_out)
     if (!site_user_parse(row->record, user_out))
         return false;
     if (row->id == OWNER_ADMIN)
-        strlcpy(user_out->home, ROLES_HOME, sizeof user_out->home);
+        strlcpy(user_out->home, ADMIN_HOME, sizeof user_out->home);
     else if (!user_out->home[0])
         snprintf(user_out->home, sizeof user_out->home, ACCOUNT_HOMES "/%s", row->name);
     return true;

@@ -10,6 +10,7 @@
 #include <abi/mounts.h>
 #include <abi/node.h>
 #include <abi/socket.h>
+#include <cli/home.h>
 #include <errno.h>
 #include <idl/file.h>
 #include <libssh/callbacks.h>
@@ -100,7 +101,7 @@ bool server_home_of(const char *name, char *home_out, size_t capacity)
     char home[ACCOUNT_HOME_BYTES];
     uint32_t id;
     if (strcmp(name, "root") == 0)
-        return strlcpy(home_out, ROLES_HOME, capacity) < capacity;
+        return strlcpy(home_out, ADMIN_HOME, capacity) < capacity;
     if (os_account_id(client.who.cluster, name, &id))
         return false;
     os_account_home(client.who.cluster, id, name, home);
@@ -177,6 +178,19 @@ static bool enter_home(const char *name)
            leave_for_read_only_directory(client.is_rescue || has_data_failed);
 }
 
+static bool enter_admins_home(void)
+{
+    static char notice[ADMIN_HOME_NOTICE_BYTES];
+    const char *home = admin_home_choose(!client.is_rescue, notice);
+    setenv("HOME", home, 1);
+    if (notice[0])
+        client.home_notice = notice;
+    if (chdir(home) == 0)
+        return true;
+    return asprintf(&client.home_notice, "Could not chdir to home directory %s: %s\n", home, strerror(errno)) >= 0 &&
+           chdir(admin_spare_home()) == 0;
+}
+
 static void send_banner(ssh_session session, const char *sentence)
 {
     ssh_string text = ssh_string_from_char(sentence);
@@ -226,6 +240,8 @@ static int on_public_key(ssh_session session, const char *user, ssh_key key, cha
         client.who = who;
         client.is_rescue = login_is_rescue(user);
         if (who.role == ROLE_ACCOUNT && !enter_home(who.name))
+            _exit(1);
+        if (who.role == ROLE_ADMIN && !enter_admins_home())
             _exit(1);
         setenv("SHOAL_ROLE", role_name(who.role), 1);
         setenv(ACTOR_VARIABLE, actor_text(who.name, client.peer, (char[ACTOR_BYTES]){0}), 1);

@@ -5,6 +5,7 @@
 #include "http/http.h"
 
 #include <abi/node.h>
+#include <cli/home.h>
 #include <cli/lines.h>
 #include <control/cluster.h>
 #include <control/jobs.h>
@@ -42,6 +43,9 @@ static err_t start(struct command *c, const struct identity *who, const char *ad
     char home[sizeof "HOME=" + ACCOUNT_HOME_BYTES] = "HOME=" ROLES_HOME;
     if (who->account)
         os_account_home(who->cluster, who->account, who->name, home + strlen("HOME="));
+    char notice[ADMIN_HOME_NOTICE_BYTES] = "";
+    if (who->role == ROLE_ADMIN)
+        snprintf(home, sizeof home, "HOME=%s", admin_home_choose(true, notice));
     char *arguments[EXEC_WORDS + WORDS_MAX + 8] = {
         "/bin/env", home, actor, "sh", "-c", words[1] ? ENTER_HOME "exec \"$@\"" : ENTER_HOME "eval \"shift; $1\"",
         "sh"};
@@ -55,6 +59,8 @@ static err_t start(struct command *c, const struct identity *who, const char *ad
     }
     for (uint32_t fd = 0; fd <= STREAMS; fd++)
         os_spawn_fd(&spawn, fd, shoal_fd_handle(ends[fd]));
+    if (notice[0] && ends[STREAMS] >= 0)
+        dprintf(ends[STREAMS], "%s", notice);
     err_t err = E_FULL;
     if (ends[0] >= 0 && ends[STREAMS] >= 0)
         err = role_spawn(who, &spawn, &c->process);
