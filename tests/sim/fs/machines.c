@@ -25,8 +25,7 @@ struct packet {
 };
 
 static struct node machines[CLUSTER_NODES_MAX + 1];
-struct world world = {
-    .nodes = machines, .server_bytes = 256u << 10, .locks_max = UINT32_MAX};
+struct world world = {.nodes = machines, .server_bytes = 256u << 10, .locks_max = UINT32_MAX};
 static struct packet *packets; /* ordered by arrival */
 static struct event packet_sent;
 
