@@ -235,6 +235,7 @@ void repeat_place(const struct sched *s, struct sched_task *task);
 uint8_t repeat_flags(const struct sched_task *task); /* for the row that its node gets */
 /* Adds to a watched task's trace. No deeds: the undo that it owed is done. */
 void repeat_note(struct sched *s, struct sched_task *task, uint32_t deeds);
+void repeat_settle_preemption(struct sched_task *task); /* a task that has ended by itself keeps its result */
 /* Whether an attempt that has ended without a fault of its own may be followed by another. */
 bool repeat_is_safe(const struct sched_task *task);
 /* Before such a task is queued again, and before any task fails. */

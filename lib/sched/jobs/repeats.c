@@ -39,6 +39,15 @@ void repeat_note(struct sched *s, struct sched_task *task, uint32_t deeds)
     store_task(s, task);
 }
 
+/* A node reports a watched task as killed if it has told it to stop, whatever its status. */
+void repeat_settle_preemption(struct sched_task *task)
+{
+    struct task_row *row = &task->row;
+    if (task->trace & TRACE_WATCHED && !task->job->spec.mpi && row->stop == TASK_STOP_PREEMPT &&
+        row->cause == EXIT_EXITED)
+        row->stop = TASK_STOP_NONE;
+}
+
 /* The journal of an attempt that has succeeded is gone. */
 bool repeat_is_safe(const struct sched_task *task)
 {

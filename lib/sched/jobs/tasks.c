@@ -246,6 +246,7 @@ void task_note_end(struct sched *s, struct sched_task *task, uint32_t cause, uin
 void task_conclude(struct sched *s, struct sched_task *task)
 {
     struct sched_job *job = task->job;
+    repeat_settle_preemption(task);
     if (!task->row.stop && !is_loss(task->row.cause)) {
         learn_from(s, task);
         service_task_ended(s, task);

@@ -155,6 +155,16 @@ static void test_a_movable_task_without_checkpoints_is_not_repeated(void)
     CHECK_EQUAL(sequel(), FAILED);
 }
 
+static void test_a_task_that_ends_before_its_preemption_keeps_its_result(void)
+{
+    begin(LEVEL_FRESH_STARTS, BATCH, SCHED_RERUN_FRESH);
+    act(0, DATA | TRACE_LATE);
+    submit("name=urgent;priority=5;cpu=1;count=3");
+    CHECK_EQUAL(task(0)->row.stop, TASK_STOP_PREEMPT);
+    end(0, EXIT_EXITED, 0);
+    CHECK_EQUAL(job(id).state, JOB_SUCCEEDED);
+}
+
 static void begin_undo(void)
 {
     begin(LEVEL_FRESH_STARTS, BATCH, SCHED_RERUN_FRESH);
@@ -226,6 +236,7 @@ int main(void)
     RUN(test_options_and_levels);
     RUN(test_an_attempt_from_before_the_upgrade_is_not_repeated);
     RUN(test_a_movable_task_without_checkpoints_is_not_repeated);
+    RUN(test_a_task_that_ends_before_its_preemption_keeps_its_result);
     RUN(test_an_undo_is_owed_until_it_is_done);
     RUN(test_an_undo_that_fails_ends_the_task);
     RUN(test_the_elements_of_a_large_array_differ);

@@ -126,7 +126,7 @@ def test_a_plain_script_is_repeated_only_on_the_files_that_it_first_found(shared
                                                               ("leaver", "/tmp/rows", "PREEMPTED", "12")])
 def test_a_preempted_script_follows_the_same_rule(shared, name, file, state, lines):
     shared("rm -f /data/plain.stop")
-    job = steps_in(shared, name, f"seq 2 >part; echo row >>{file}")
+    job = steps_in(shared, name, f"trap exit TERM; seq 2 >part; echo row >>{file}")
     shared(f"until grep -qs ready /data/{name}/out; do sleep 0.2; done")
     shared("run --job --wait --node 3 --exclusive --priority 5 touch /data/plain.stop")
     assert (outcome(shared, job), shared(f"cat /data/{name}/part").split()) == (state, list(lines))

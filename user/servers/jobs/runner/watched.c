@@ -11,6 +11,7 @@
 #include <idl/recovery.h>
 #include <os/capture.h>
 #include <shoal/fd.h>
+#include <signal.h>
 #include <unistd.h>
 
 #include "runner.h"
@@ -105,16 +106,24 @@ static bool may_be_repeated(const struct task *task)
 {
     const enum task_stop stop = __atomic_load_n(&task->row.stop, __ATOMIC_RELAXED);
     const bool was_evicted = task->end.cause == EXIT_MEMORY && task->end.code == EXIT_MEMORY_NODE;
+    const bool has_own_result = task->end.cause == EXIT_EXITED && !task->job->spec.mpi;
     return !trace_is_lasting(task->watching.trace) &&
-           (stop == TASK_STOP_PREEMPT || stop == TASK_STOP_GANG || task->interrupted ||
+           ((stop == TASK_STOP_PREEMPT && !has_own_result) || stop == TASK_STOP_GANG || task->interrupted ||
             task->end.cause == EXIT_NODE_LOST || was_evicted);
 }
 
-/* No journal covers them, and the next attempt may run on this node. */
-void watched_note_local_files(const struct task *task)
+/* The scheduler takes an exit status for the task's own result, even if it has meanwhile preempted the task.
+ * No journal covers /tmp, and the next attempt may run on this node. */
+void watched_note_end(struct task *task)
 {
-    if (!task_is_watched(task) || !task->running_at || runner.leaving || !may_be_repeated(task) ||
-        !has_left_changes(task))
+    if (!task_is_watched(task) || !task->running_at)
+        return;
+    os_mutex_lock(&runner.lock);
+    if (task->kill_at && task->end.cause == EXIT_EXITED && !task->job->spec.mpi &&
+        __atomic_load_n(&task->row.stop, __ATOMIC_RELAXED) == TASK_STOP_PREEMPT)
+        task->end = (struct spawn_end){.cause = EXIT_KILLED, .code = SIGTERM};
+    os_mutex_unlock(&runner.lock);
+    if (runner.leaving || !may_be_repeated(task) || !has_left_changes(task))
         return;
     output_note(task, "is not repeated, since it has left files in " TMP_MOUNT " on node %u", task->row.node);
     (void)reach_record(task, 0, 1u << REACH_UNJOURNALED);

@@ -177,7 +177,7 @@ static void run(struct task *task)
     if (task_is_member(task))
         member_settle(task);
     witness_remove(task);
-    watched_note_local_files(task);
+    watched_note_end(task);
     enter_phase(task, PHASE_STORING);
     if (task->job->spec.movable)
         execs_end(task);
