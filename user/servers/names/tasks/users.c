@@ -18,6 +18,7 @@
 #include <os/capture.h>
 #include <os/log.h>
 #include <os/service.h>
+#include <string.h>
 
 #define LASTING_USER    (UINT64_MAX << SHARE_ID_SHIFT) /* this server, or a task that has succeeded */
 #define ABANDONED_SHARE 16u                            /* they may take one part in so many of the space */
