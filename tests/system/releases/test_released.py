@@ -390,7 +390,7 @@ def test_a_full_store_of_format_1_stays_whole(stopped, answers):
     def has_tried(node):
         return re.search("now has format 2|keeps format 1 for now", shell(stopped, "log", node))
 
-    stopped.type(1, "lock .shoal/fs/convert sh -c 'touch /tmp/held; until [ -e /tmp/full ]; do sleep 1; done' &\n")
+    stopped.type(1, "lock .shoal/fs/convert -- sh -c 'touch /tmp/held; until [ -e /tmp/full ]; do sleep 1; done' &\n")
     shell(stopped, "until [ -e /tmp/held ]; do sleep 0.2; done")
     finalize(stopped)
     fill = "head -c 1000000 /dev/urandom > /tmp/part; n=0; while cp /tmp/part /data/part$n; do n=$((n + 1)); done; echo $n"
