@@ -21,8 +21,8 @@ def sh(shared):
     assert shared.json("job protect no") == {"checkpoint_ms": 0}
 
 
-def submit(sh, options, text):
-    script = shlex.quote(rf"#!/bin/sh\n#SHOAL --cpu 0.2\n{text}\n")
+def submit(sh, options, text, cpu=0.2):
+    script = shlex.quote(rf"#!/bin/sh\n#SHOAL --cpu {cpu}\n{text}\n")
     return int(sh(f"cd /data; printf {script} | sbatch --parsable {options}"))
 
 
@@ -94,7 +94,7 @@ def steps_in(sh, name, first_half, options=""):
     """Submits a script that skips its step if the step's file exists. Without a fault, that file gets the lines 1 to 4."""
     sh(f"mkdir /data/{name}; echo 0 >/data/{name}/older")
     script = f"[ -e part ] || {{ {first_half}; echo ready; {waiting('plain')}; seq 3 4 >>part; }}"
-    return int(sh(f"sbatch --parsable -D /data/{name} -o out -w node3 {options} --wrap {shlex.quote(script)}"))
+    return submit(sh, f"-D /data/{name} -o out -w node3 {options}", script, cpu=0.16)
 
 
 def outcome(sh, job):
