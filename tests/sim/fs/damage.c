@@ -593,7 +593,7 @@ void scenario_leaving(void)
 /* A store that can rejoin only as an empty one has the last good copy of a chunk. It is erased once that is deleted. */
 void scenario_last_copy(void)
 {
-    struct slice data = pattern(1000, 5000);
+    struct slice data = pattern(1000, 20000); /* too large for its inode */
     world.keeps_format1 = true;
     start_with_samples(3);
     OK(write_file(on(1), "rare", 0, data));
