@@ -132,6 +132,12 @@ def test_mpich_gives_the_hosts_result_on_three_nodes(cluster, primes):
         assert (done.status, done.text) == (0, f"6 ranks: {count} primes, {count} around the ring\n")
 
 
+def test_mpich_runs_as_a_job_without_the_permission_nodes(cluster, primes):
+    submit = f"allow status read jobs admin -- run --job --name primes --mpi -n 3 --per-node 1 --image mpich {primes} 100"
+    done = cluster.exec(1, f"{submit} && job wait primes; job logs primes", HANG_S)
+    assert "3 ranks: 25 primes, 25 around the ring" in done.text, done.text
+
+
 def test_a_program_that_is_started_alone_is_one_rank(cluster, primes):
     done = cluster.exec(1, f"run --image mpich {primes} 100", HANG_S)
     assert (done.status, done.text) == (0, "1 ranks: 25 primes, 25 around the ring\n")

@@ -357,6 +357,17 @@ def check_files(cluster: Cluster, answers: Any) -> None:
     check_answers(cluster, 1, {question: then for question, then in answers["printed"].items() if "/data/tree" in question})
 
 
+@pytest.mark.parametrize("release", ["0.8"], indirect=True)
+def test_an_mpi_job_without_a_secret_has_agents(stopped):
+    """Before the upgrade is finalized, a job without the permission `nodes` is stored as those of release 0.7 were."""
+    stopped.wait_until(lambda: stopped.exec(1, "job list", HANG_S).status == 0, "a scheduler runs", HANG_S)
+    task = ('ask() { echo cmd=$* >&$PMI_FD; read -r answer <&$PMI_FD; }; ask init pmi_version=1; ask barrier_in; '
+            'echo met on $SHOAL_NODE with [$SHOAL_MPI_SECRET]; ask finalize')
+    shell(stopped, f"allow status read jobs -- run --job --name plain --mpi -n 2 --per-node 1 --cpu 0.1 sh -c '{task}'")
+    text = shell(stopped, "job wait plain && job logs plain")
+    assert len(set(re.findall(r"met on (\d+) with \[\]", text))) == 2, text
+
+
 @pytest.mark.parametrize("release", ["0.2", "0.7"], indirect=True)
 def test_a_dead_member_is_removed_before_the_upgrade_is_finalized(stopped, answers):
     stopped.kill(3)
