@@ -189,7 +189,7 @@ static err_t make_directory(struct fs *fs, const char *path)
     return path_create(fs, ADMIN, path, FILE_DIRECTORY, 0755, NO_BYTES, NULL);
 }
 
-err_t journal_begin(struct fs *fs, struct writer writer, uint32_t attempt)
+err_t journal_begin_watched(struct fs *fs, struct writer writer, uint32_t attempt)
 {
     const struct path directory = path_of(writer.task, 0, NULL);
     err_t err = make_directory(fs, directory.text);

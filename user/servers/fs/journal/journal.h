@@ -49,7 +49,7 @@ struct batch {
 };
 
 /* As recovery.begin. */
-err_t journal_begin(struct fs *fs, struct writer writer, uint32_t attempt);
+err_t journal_begin_watched(struct fs *fs, struct writer writer, uint32_t attempt);
 bool journal_is_known_abandoned(const struct fs *fs, struct writer writer); /* it does not block */
 /* For a change that is about to be made. NULL: it needs no record. journal_leave() accepts that too. */
 err_t journal_enter(struct fs *fs, struct writer writer, struct journal **journal);

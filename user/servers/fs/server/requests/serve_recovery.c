@@ -105,7 +105,7 @@ static err_t on_seal(struct request *r, const struct recovery_seal_in *in, struc
 static err_t on_begin(struct request *r, const struct recovery_begin_in *in, struct recovery_begin_out *out)
 {
     TRY(admit(in->authority));
-    return journal_begin(&the_fs, (struct writer){in->task, in->journal, 0}, in->attempt);
+    return journal_begin_watched(&the_fs, (struct writer){in->task, in->journal, 0}, in->attempt);
 }
 
 static err_t on_abandon(struct request *r, const struct recovery_abandon_in *in, struct recovery_abandon_out *out)
