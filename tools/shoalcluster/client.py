@@ -190,7 +190,7 @@ class Cluster(RemoteAccess):
                 check_kept(self.folder, earlier, settings)
             settings["uuid"] = earlier["uuid"]
             if not self.fresh:
-                settings["first_nodes"] = earlier.get("first_nodes", earlier["nodes"])
+                settings["first_nodes"] = earlier.get("first_nodes", earlier.get("nodes", settings["nodes"]))
             settings["keep"] = settings["keep"] or earlier.get("keep", False)
         settings.setdefault("uuid", str(uuid.uuid4()))
         with open(old, "w") as stream:

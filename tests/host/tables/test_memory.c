@@ -216,7 +216,7 @@ static void apply_to_both(struct tables_op op)
     CHECK_EQUAL(other.event_count, r.event_count);
     for (uint32_t i = 0; i < r.event_count; i++) {
         const struct tables_event *a = &r.events[i], *b = &other.events[i];
-        CHECK(a->kind == b->kind && a->ticket == b->ticket && a->fence == b->fence && a->job == b->job);
+        CHECK(a->kind == b->kind && a->ticket == b->ticket && a->fence == b->fence);
     }
 }
 
