@@ -128,34 +128,35 @@ static bool renews_when_due(struct channel *from, struct channel *to)
     return memcmp(old.secret, to->in.keys.secret, sizeof old.secret) != 0;
 }
 
-static void test_each_end_renews_once_it_has_the_offer(void)
+static void test_each_end_renews_its_keys(void)
 {
     connect_ends();
-    CHECK(!renews_when_due(&dialer, &acceptor));
-    CHECK(renews_when_due(&acceptor, &dialer));
     CHECK(renews_when_due(&dialer, &acceptor));
+    CHECK(renews_when_due(&acceptor, &dialer));
 }
 
-static void test_a_worn_out_key_ends_the_connection(void)
+/* Without it, a server of release 0.8 would keep its key, and end the connection when that is worn out. */
+static void test_the_renewal_is_offered(void)
 {
+    enum { RENEWAL_OFFER = 0x53464854 };
     struct envelope *e;
     connect_ends();
-    dialer.out.keys.bytes = acceptor.in.keys.bytes = WORN_OUT_BYTES;
-    CHECK_EQUAL(channel_send(&dialer, &(struct queue){0}), E_CONN_RESET);
-    CHECK(send((int)dialer.socket, "junk", 4, 0) == 4);
-    CHECK_EQUAL(channel_receive(&acceptor, DEADLINE_NEVER, &e), E_CONN_RESET);
+    CHECK_EQUAL(channel_send(&dialer, &(struct queue){0}), E_OK);
+    CHECK_EQUAL(channel_receive(&acceptor, DEADLINE_NEVER, &e), E_OK);
+    CHECK_EQUAL(e->header.object, RENEWAL_OFFER);
+    envelope_free(e);
 }
 
 static void test_renewal_with_aes_if_the_host_has_it(void)
 {
     channel_choose_cipher();
-    test_each_end_renews_once_it_has_the_offer();
+    test_each_end_renews_its_keys();
 }
 
 int main(void)
 {
-    RUN(test_each_end_renews_once_it_has_the_offer);
-    RUN(test_a_worn_out_key_ends_the_connection);
+    RUN(test_each_end_renews_its_keys);
+    RUN(test_the_renewal_is_offered);
     RUN(test_renewal_with_aes_if_the_host_has_it);
     return 0;
 }

@@ -16,6 +16,7 @@
 #define _malloc_usable_size_r heap_usable_size
 #define _memalign_r           heap_memalign
 #define _realloc_r            heap_realloc
+#define _stderr_r(state)      stderr
 
 #include <mallocr.c>
 #include <os/memory.h>
