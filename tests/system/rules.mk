@@ -38,6 +38,6 @@ $(BUILD)/age/volume: $(AGE_VOLUME) \
   $(patsubst %.c,$(BUILD)/sim/%.o,$(FS_CORE) $(filter-out %/main.c,$(wildcard tests/sim/fs/*.c)) tools/linear/linear.c \
     lib/base/crc32c.c lib/base/format.c $(XTS_SOURCES)) $(BUILD)/host/bearssl.a
 	@mkdir -p $(@D)
-	@$(CLANG) $^ -lsqlite3 -o $@
+	@$(CLANG) $(call probes_of,tests/sim/fs/format1.c) $^ -lsqlite3 -o $@
 -include $(AGE_HISTORY:.o=.d) $(AGE_VOLUME:.o=.d)
 system-needs lint-commands: $(AGE_TOOLS)

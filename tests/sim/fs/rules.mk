@@ -7,7 +7,8 @@ FS_SIM_SOURCES := $(FS_CORE) lib/base/crc32c.c lib/base/format.c $(XTS_SOURCES) 
 FS_SIM_OBJECTS := $(FS_SIM_SOURCES:%.c=$(BUILD)/sim/%.o)
 FS_SIM_CFLAGS := $(FS_INCLUDE) $(XTS_INCLUDE) -D_GNU_SOURCE -fno-strict-aliasing
 # The calls that the oracles observe: tests/sim/wrap.h.
-FS_SIM_LDFLAGS = -fuse-ld=lld $(shell sed -n 's/^PROBE(\(.*\));/-Wl,--wrap=\1/p' tests/sim/fs/format1.c tests/sim/fs/oracles/*.c)
+probes_of = -fuse-ld=lld $(shell sed -n 's/^PROBE(\(.*\));/-Wl,--wrap=\1/p' $(1))
+FS_SIM_LDFLAGS = $(call probes_of,tests/sim/fs/format1.c tests/sim/fs/oracles/*.c)
 HASHRING_SIM := $(BUILD)/sim/hashring
 $(FS_SIM_OBJECTS) $(BUILD)/sim/tests/sim/hashring/balance.o: SIM_CFLAGS += $(FS_SIM_CFLAGS)
 $(FS_SIM_OBJECTS): | $(THIRD)/xxhash/src.stamp
