@@ -105,7 +105,7 @@ def test_a_chain_is_restored_after_bad_ones_were_refused(made, logs):
         for data, cause in ((first, "must follow"), (full[:-1], "truncated"),
                             (full.replace(b"\n123456\n", b"\n654321\n"), "damaged")):
             assert cause in refusal(new, "restore -", data)
-            assert shell(new, "ls /data; get --prefix ''") == ""
+            assert shell(new, "find /data/*; get --prefix ''").split() == ["/data/home", "/data/home/root"]
         assert "what follows" in refusal(new, "restore -", full + first + second + b"x")
         volume, _, epoch = struct.unpack_from("<QQI", second, LABEL_OFFSET)  # as if it was cut while it moved the files
         shell(new, f"cd /data/.restore-*; ln -s {volume:x}-{epoch} published; mv data/many /data; ln data/cut /data; "
