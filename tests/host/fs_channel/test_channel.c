@@ -11,6 +11,7 @@
 
 struct fs the_fs = {.node = 1};
 static struct channel dialer, acceptor;
+static uint64_t last_offer;
 static uint8_t memories[16][2 * CHUNK_BYTES]; /* by handle */
 
 void tasks_unlock(void) {}
@@ -112,6 +113,8 @@ static void pass_message(struct channel *from, struct channel *to)
     for (bool has_arrived = false; !has_arrived; envelope_free(e)) {
         CHECK_EQUAL(channel_receive(to, DEADLINE_NEVER, &e), E_OK);
         has_arrived = e->header.op == RPC_PUT;
+        if (!has_arrived)
+            last_offer = e->header.object;
         if (has_arrived)
             CHECK(slices_equal(buffer_slice(e->body), SLICE_OF(text)));
         else
@@ -139,12 +142,9 @@ static void test_each_end_renews_its_keys(void)
 static void test_the_renewal_is_offered(void)
 {
     enum { RENEWAL_OFFER = 0x53464854 };
-    struct envelope *e;
     connect_ends();
-    CHECK_EQUAL(channel_send(&dialer, &(struct queue){0}), E_OK);
-    CHECK_EQUAL(channel_receive(&acceptor, DEADLINE_NEVER, &e), E_OK);
-    CHECK_EQUAL(e->header.object, RENEWAL_OFFER);
-    envelope_free(e);
+    pass_message(&dialer, &acceptor);
+    CHECK_EQUAL(last_offer, RENEWAL_OFFER);
 }
 
 static void test_renewal_with_aes_if_the_host_has_it(void)
