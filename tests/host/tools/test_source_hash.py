@@ -28,6 +28,7 @@ def test_the_image_and_the_runner_count_for_every_subject(file):
     assert voided_by(file) == set(inputs()) - {"tools"}
 
 
+@pytest.mark.gate
 @pytest.mark.parametrize("file", ["CHANGELOG.md", "docs/internals/kernel.md", "tests/last_passes.jsonl",
                                   "docs/reference/hardware-tests.md"])
 def test_the_manual_and_the_results_count_for_none(file):
