@@ -8,10 +8,12 @@
  * use. Then it stages nothing, and only moves the rest. It never removes a file outside the work directory. */
 #include "whole.h"
 
+#include <abi/roles.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <idl/file.h>
 #include <idl/snapshots.h>
+#include <os/account_site.h>
 #include <os/syscall.h>
 #include <sys/file.h>
 #include <sys/stat.h>
@@ -216,11 +218,22 @@ static bool is_published(const struct transfer_entry *e)
     return true;
 }
 
+/* Each login of an admin creates it, also the one that repeats an interrupted restore. A home with files stays. */
+static void remove_unused_home(const struct transfer_entry *e)
+{
+    struct stat status;
+    const char *name = &ACCOUNT_HOMES[sizeof STORE_MOUNT];
+    if (e->name_bytes == strlen(name) && memcmp(transfer_name(e), name, e->name_bytes) == 0 &&
+        lstat(ACCOUNT_HOMES, &status) == 0 && status.st_ino != e->inode && rmdir(ADMIN_HOME) == 0)
+        (void)rmdir(ACCOUNT_HOMES);
+}
+
 static void publish(const struct transfer_entry *staged, void *unused)
 {
     struct transfer_entry *e = memcpy(data_block(&batch)->at, staged, transfer_entry_bytes(staged));
     e->directory = TRANSFER_ROOT;
     e->link ^= STAGED_LINK;
+    remove_unused_home(e);
     const err_t err = try_change(TRANSFER_LINK, e, 0);
     require(err == E_EXISTS && is_published(e) ? E_OK : err);
     change(TRANSFER_UNLINK, staged, 0);
