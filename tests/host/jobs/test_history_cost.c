@@ -156,6 +156,7 @@ static void test_the_details_of_many_jobs_read_each_file_once(void)
     last_id = 1000;
     midnight_s = DAY_S;
     write_history(0);
+    data_bytes_read = 0; /* the writer has read the index */
     CHECK_EQUAL(history_find(2, &job), 0);
     const uint64_t once = data_bytes_read;
     history_remember_files();

@@ -143,7 +143,7 @@ int keep_command(char **words)
 {
     static struct keeping k = {.directory = "", .copy.left_out = IMAGE_CACHE_DIRECTORY};
     struct copy *c = &k.copy;
-    const struct cli_option keep_options[] = {
+    const struct cli_option image_keep_options[] = {
         CLI_TEXT("unique", 0, &k.unique),
         CLI_TEXT("suffix", 0, &k.suffix),
         CLI_TEXT("scratch", 0, &k.scratch),
@@ -153,7 +153,7 @@ int keep_command(char **words)
         CLI_END,
     };
     struct cli_parser p = {.min = 1, .max = 1};
-    if (!cli_parse(&p, keep_options, words) || (!k.unique && !k.suffix))
+    if (!cli_parse(&p, image_keep_options, words) || (!k.unique && !k.suffix))
         return cli_usage(&p, usage_text);
     k.name = p.operands[0];
     strlcpy(c->from, k.scratch ? k.scratch : "", sizeof c->from);
