@@ -1,4 +1,4 @@
-/* The model's job rows, which the leader places. */
+/* The model's job rows, which old logs contain. */
 #include <abi/info.h>
 
 #include "model.h"
@@ -62,7 +62,6 @@ struct tables_result model_job_place(const struct tables_op *op)
         return refuse(E_NOT_FOUND);
     if (task->state != TABLES_JOB_WAITING || node->boot != op->job_place.boot_id[0])
         return refuse(E_CONFLICT);
-    MUST(node->wish != TABLES_WISH_DRAINED, "a job is placed on a drained node");
     *task = (struct model_task){.state = TABLES_JOB_PLACED, .node = (uint32_t)op->job_place.node, .boot = node->boot};
     return succeed(0);
 }

@@ -341,6 +341,7 @@ static void noise(void)
         }
         if (rng_chance(50000))
             operator_hasty_entry(n);
+        operator_place_old_job(n);
         machine_round(n);
     }
 }

@@ -117,6 +117,7 @@ static void load(struct scheduler *s, const struct tables *t)
         s->batches = calloc(BATCHES_MAX, sizeof(*s->batches));
     }
     sched_clear(s->state);
+    s->state->level = TABLES_LEVEL_NOW;
     s->state->now_ms = w.now_ns / MS;
     while (tables_key_next(t, text_of(SCHED_KEY_PREFIX), text_of(name), &key)) {
         snprintf(name, sizeof(name), "%.*s", (int)key.name_bytes, key.name);

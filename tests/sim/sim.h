@@ -269,6 +269,8 @@ void operator_clear_roles(struct machine *leader);
 void operator_rotate_key(struct machine *n);
 void operator_answered(struct machine *n);         /* a proposal with OPERATOR_TOKEN */
 void operator_hasty_entry(struct machine *leader); /* a leader's entry that the tables have to refuse */
+/* As the leaders of earlier releases did, whose logs are still replayed. */
+void operator_place_old_job(struct machine *leader);
 bool operator_is_waiting(const struct machine *n);
 #define OPERATOR_TOKEN UINT64_MAX
 
