@@ -3,7 +3,7 @@ import shlex
 
 from .files import FOLDER, Workload
 
-WAIT = "until [ -e ../go$EPISODE ]; do sleep 1; done"
+WAIT = "sleep 15"  # for the faults to begin. A drain waits for the script, so it ends by itself
 SCRIPTS = {"appends": f"seq 50 >>numbers; {WAIT}; seq 51 100 >>numbers",
            "skips": f"[ -e numbers ] || {{ seq 50 >numbers; {WAIT}; seq 51 100 >>numbers; }}"}
 RIGHT = [str(number) for number in range(1, 101)]
@@ -16,20 +16,17 @@ class Scripts:
         self.folders: dict[str, str] = {}  # by the id of the job
 
     def begin_episode(self) -> None:
-        """Lets the scripts of the last episode finish. The new ones are spread over the nodes."""
-        self.files.run(1, f"touch {PLACE}/go{self.episode}")
+        """Each script takes a CPU, so they spread over the nodes."""
         self.episode += 1
         for name, script in SCRIPTS.items():
             for copy in range(2):
                 folder = f"{PLACE}/{self.episode}-{name}-{copy}"
-                done, output = self.files.run(1, f"mkdir -p {folder} && EPISODE={self.episode} sbatch --parsable -D {folder} "
+                done, output = self.files.run(1, f"mkdir -p {folder} && sbatch --parsable -D {folder} "
                                                  f"--wrap {shlex.quote(f'set -e; {script}')}")
                 if done:
                     self.folders[output.split()[-1]] = folder
 
     def finish(self) -> str:
-        marks = " ".join(f"{PLACE}/go{episode}" for episode in range(1, self.episode + 1))
-        self.files.wait_until("the scripts may finish", lambda: self.files.run(1, f"touch {marks}")[0])
         completed = repeated = 0
         for job, folder in self.folders.items():
             if self.files.run(1, f"job wait {job} >/dev/null 2>&1; sacct -nXP -j {job} -o State")[1].split() != ["COMPLETED"]:
