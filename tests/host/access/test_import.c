@@ -442,7 +442,10 @@ static void test_homes_give_their_mount_its_site_path(void)
     CHECK(IMPORT(ALL " --homes /data/users=/net/home") == 0 && !strstr(output, "mount"));
     CHECK(IMPORT(ALL " --homes /home=/net/home/people") == 0 && !strstr(output, "mount"));
     CHECK_EQUAL(IMPORT(ALL " --homes /home=/net/home --apply"), 0);
-    CHECK_STRING(output, "mount /net/home also at /home\nMade these changes.\n");
+    CHECK_STRING(output, "mount /net/home also at /home\n"
+                         "update account alice: uid 1001, gid 1001, home /net/home/a/alice\n"
+                         "update account bob: uid 4000000000, gid 2000, home /net/home/bob\n"
+                         "Made these changes.\n");
     CHECK(!shoal_get(shoal_cluster(), DEADLINE_NEVER, MOUNTS_KEY, text, sizeof text - 1, NULL, NULL));
     CHECK_STRING(text, "mounts 1\n1 0 rw,at=/home home h /srv\n");
     CHECK_EQUAL(IMPORT(ALL " --homes /home=/home --apply"), 0);

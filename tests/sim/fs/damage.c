@@ -662,7 +662,8 @@ void scenario_erased_spare(void)
         pause_for(NS_PER_S / 10);
     for (uint64_t deadline = host_now() + 20 * NS_PER_S; on(1)->roster->target.count == 2; pause_for(NS_PER_S / 10)) {
         struct fs_status status = status_of(on(1), &sum);
-        EXPECT(status.health != FS_HEALTHY && host_now() < deadline);
+        EXPECT(status.health != FS_HEALTHY || world.seems_large); /* there, it surveys only the roster */
+        EXPECT(host_now() < deadline);
     }
     await_health(on(1));
     EXPECT(on(1)->roster->current.count == 3 && on(3)->drives[0].replica.store->id != identity);
