@@ -312,6 +312,17 @@ def test_a_change_after_the_checkpoint_loses_the_attempt(work, change):
     work.await_log("it has changed files on NFS since then")
 
 
+@with_one_server
+@pytest.mark.parametrize(("command", "state", "rows"), [("true", "COMPLETED", ""), ("echo row >>rows", "PREEMPTED", "row\n")])
+def test_a_plain_script_is_repeated_only_if_it_has_just_printed(work, command, state, rows):
+    work.put("rows", b"")
+    script = shlex.quote(f"{command}; echo ready; {work.waiting}")
+    job = int(work(f"sbatch --parsable -o out -w node2 --wrap {script} 2>/dev/null"))
+    work("until grep -qs ready out; do sleep 0.2; done")
+    work.sh(f"run --job --wait --node 2 --exclusive --priority 5 touch {work.stop}; job wait {job}; true")
+    assert (work.sh(f"sacct -nXP -j {job} -o State"), (work.real / "rows").read_text()) == (f"{state}\n", rows)
+
+
 # ---- the output file ----
 
 def submit_counter(work, *options, checkpoint="1s"):
