@@ -6,6 +6,7 @@
 #include <base/levels.h>
 #include <stdlib.h>
 #include <sys/mman.h>
+#include <unistd.h>
 
 #define BATCH_BYTES (64u << 10)
 #define HOUR_S      3600ull
@@ -57,6 +58,7 @@ static void write_history(uint64_t now_s)
         CHECK(history_add_job(&batch, &job, "", 0));
     }
     CHECK_EQUAL(history_write(&batch), 0);
+    CHECK(store_remove_tree(STORE_ROOT "/history/index") == 0 && unlink(STORE_ROOT "/history/jobs/stamp") == 0);
     free(batch.bytes);
 }
 

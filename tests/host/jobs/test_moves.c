@@ -113,7 +113,7 @@ static void test_restore_waits_for_data(void)
     AWAIT(first_task(job).cause == TASK_NOT_RESTORED);
     faults.read_error = 0;
     faults.space = 0; /* now it is restored, but its log cannot be continued */
-    AWAIT(strstr(move_of(job).reason, "cannot store its log in /data: No space"));
+    AWAIT(strstr(move_of(job).reason, "cannot store its log in " STORE_MOUNT ": No space"));
     faults.space = UINT64_MAX;
     check_finishes(job);
     CHECK_EQUAL(processes.written, BYTES);
@@ -351,7 +351,8 @@ static void test_a_full_quota_is_named_and_costs_no_output(void)
     faults.space = 0;
     set_suspended(job, false);
     AWAIT(strstr(summary(job).row.reason, "where its owner's quota is full"));
-    AWAIT(strstr(summary(job).row.reason, "is not restored: cannot store its log in /data: its owner's quota is full"));
+    AWAIT(strstr(summary(job).row.reason,
+                 "is not restored: cannot store its log in " STORE_MOUNT ": its owner's quota is full"));
     AWAIT(first_task(job).state == TASK_WAITING);
     faults.space = UINT64_MAX;
     check_finishes(job);

@@ -1,6 +1,7 @@
 /* The runner: starting and stopping tasks, their inputs, and their output while /data fails. */
 #include "machine.h"
 
+#include <jobs/ending.h>
 #include <jobs/log.h>
 #include <jobs/task_loss.h>
 #include <os/startup.h>
@@ -48,7 +49,7 @@ static void test_ends(void)
     check_end(submit("command = task 0 0 7\nrestart = on-failure\nretries = 2"), JOB_FAILED, EXIT_EXITED, 7);
     CHECK_EQUAL(processes.tasks_started, 3);
     check_end(submit("command = missing"), JOB_FAILED, TASK_NOT_STARTED, E_NO_ENTRY);
-    check_end(submit("command = task 0 0 never\ntimeout = 3s"), JOB_FAILED, TASK_TIMED_OUT, 0);
+    check_end(submit("command = task 0 0 never\ntimeout = 3s"), JOB_FAILED, TASK_TIMED_OUT, ending_of_timeout(3000));
     check_end(submit_and_stop("command = task 0 0 never"), JOB_STOPPED, EXIT_KILLED, SIGTERM);
 
     processes.ignore_sigterm = true;
@@ -58,7 +59,7 @@ static void test_ends(void)
 
     processes.memory_bytes = 9u << 20;
     const uint64_t job = submit("command = task 0 0 never\nmem = 8M");
-    check_end(job, JOB_FAILED, EXIT_MEMORY, 0);
+    check_end(job, JOB_FAILED, EXIT_MEMORY, ending_of_memory(8u << 20));
     CHECK(has_note(job, "job: out of memory"));
     CHECK_EQUAL(processes.running, 0);
 }

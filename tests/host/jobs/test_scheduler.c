@@ -136,8 +136,12 @@ static void test_waiters_that_give_up_are_forgotten(void)
     cluster->is_drained = true;
     const uint64_t job = submit(QUICK);
     const handle_t s = connect_as(ADMIN_CLASSES);
-    for (uint32_t i = 0; i < 1100; i++)
-        CHECK_EQUAL(scheduler_wait(s, os_deadline_ms(1), job), E_UNKNOWN);
+    for (uint32_t waits = 0; waits < 1100;) {
+        const err_t err = scheduler_wait(s, os_deadline_ms(1), job);
+        CHECK(err == E_UNKNOWN || err == E_NOT_DELIVERED); /* the second during a commit */
+        if (err == E_UNKNOWN)
+            waits++;
+    }
     cluster->is_drained = false;
     CHECK_EQUAL(scheduler_wait(s, NEVER, job), E_OK);
     CHECK_EQUAL(summary(job).row.state, JOB_SUCCEEDED);
@@ -201,6 +205,7 @@ static void test_full_tables(void)
     const uint64_t running = submit("command = task 0 0 never");
     AWAIT(first_task(running).state == TASK_RUNNING);
     CHECK_EQUAL(flush(), E_OK);
+    AWAIT(key_find(SCHED_KEY_PREFIX "ages")); /* which is stored after the first round of the history */
     cluster->keys_max = cluster->key_count;
     bytes = encode(QUICK, NULL, rows);
     CHECK_EQUAL(scheduler_submit(connect_as(ADMIN_CLASSES), NEVER, rows, bytes, admin.cluster, NULL, refusal), E_FULL);

@@ -160,6 +160,7 @@ static void test_an_array_keeps_few_rows(void)
 static void test_a_full_queue_and_collection(void)
 {
     world_reset();
+    world.classes = CLASS_ADMIN; /* who has no share */
     struct sched_spec spec = sched_find(s, submit(""))->spec;
     while (sched_submit(s, &spec, world.refusal))
         continue;
