@@ -413,12 +413,12 @@ static void test_dropped_ids_meet_the_modes(void)
     set_up(0);
     make(&admin, "/top/closed", FILE_DIRECTORY, 0744);
     make(&admin, "/top/roots", FILE_REGULAR, 0644);
-    make(&admin, "/top/unowned", FILE_REGULAR, 01600); /* by a program of release 0.5 */
+    make(&admin, "/top/sticky", FILE_REGULAR, 01600);
     make(DAEMON_WITH(DROPPED), "/top/own", FILE_REGULAR, 0400);
     CHECK_EQUAL(vfs_find(DAEMON_WITH(DROPPED), PATH("/top/closed/x"), &p), E_ACCESS);
     CHECK_EQUAL(vfs_find(DAEMON_WITH(DROPPED | FILE_IDS_CAP_DAC_READ_SEARCH), PATH("/top/closed/x"), &p), E_NO_ENTRY);
     CHECK_EQUAL(vfs_find(DAEMON_WITH(DROPPED | FILE_IDS_WANT_WRITE), PATH("/top/roots"), &p), E_ACCESS);
-    CHECK_EQUAL(vfs_find(DAEMON_WITH(DROPPED | FILE_IDS_WANT_WRITE), PATH("/top/unowned"), &p), E_OK);
+    CHECK_EQUAL(vfs_find(DAEMON_WITH(DROPPED | FILE_IDS_WANT_WRITE), PATH("/top/sticky"), &p), E_ACCESS);
     CHECK_EQUAL(vfs_remove(DAEMON_WITH(DROPPED), PATH("/top/roots"), false, &p), E_NOT_PERMITTED);
     CHECK_EQUAL(vfs_rename(DAEMON_WITH(DROPPED), PATH("/top/own"), PATH("/top/roots"), 0, &pair), E_NOT_PERMITTED);
     /* The user of an image has not dropped its ids. */
