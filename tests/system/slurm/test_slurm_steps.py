@@ -309,7 +309,7 @@ def test_a_failed_range_can_be_retried(sh):
     assert output(sh, job).split()[-1] == "3"
 
 
-def test_option_ranges_refuse_no_earlier_script(sh):
+def test_option_ranges_refuse_only_invalid_values(sh):
     assert sh("srun -Q -N1-4 uname -n | sort | xargs") == "node1 node2 node3\n"
     submit(sh, "-H -N1-4 -a 1-2", "true")
     submit(sh, "-H -N1-4", "#SHOAL --checkpoint 1m", "true")
