@@ -94,6 +94,8 @@ def identity(certificate):
 def check_answers(cluster, node, printed):
     for question, then in printed.items():
         now = shell(cluster, question, node)
+        if question == "access site list --json":  # up to 0.8, the admin's home was /tmp; it is not stored
+            then = re.sub(r'("home": ?)"/tmp"', r'\1"/data/home/root"', then)
         if question.endswith("--json"):
             assert released_part(json.loads(now), json.loads(then)) == json.loads(then), question
         elif question == "access certificate":
