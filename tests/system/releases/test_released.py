@@ -12,6 +12,7 @@ import pytest
 from access_clients import TOP, Api, ok, run, shell
 from further_disks import attach
 from limits import HANG_S
+from sdk_build import make
 from shoalcluster import paths
 from shoalcluster.client import Cluster
 from shoalpxe import protocol
@@ -355,6 +356,17 @@ def stopped(recorded: pathlib.Path, answers: Any, machines: Any, logs: pathlib.P
         cluster.down()
 
 
+def rebuild_attributes(cluster: Cluster, release: str, folder: pathlib.Path) -> None:
+    """The questions use this program, which the release's SDK has built. Those of 0.7 and later still run."""
+    if release not in ("0.5", "0.6"):
+        return
+    assert "rebuild it" in shell(cluster, "! /data/attributes /data")
+    make("build/sdk.stamp")
+    ok(run(TOP / "build/sdk/bin/shoal-cc", "-s", TOP / "tests/upgrade/attributes.c", "-o", folder / "attributes"))
+    cluster.copy_in(1, folder / "attributes", "/tmp/attributes")
+    shell(cluster, "cat /tmp/attributes > /data/attributes")
+
+
 def check_files(cluster: Cluster, answers: Any) -> None:
     check_answers(cluster, 1, {question: then for question, then in answers["printed"].items() if "/data/tree" in question})
 
@@ -429,6 +441,7 @@ def test_the_disks_open(release, recorded, answers, machines, logs, cuts_power):
             check_servers_wait(cluster, recorded, answers)
         finalize(cluster)
         check_further_disks(cluster, answers)
+        rebuild_attributes(cluster, release, recorded)
         attempt = wait_service(cluster, 1)
         check_limits_and_usage(cluster, answers)
         check_answers(cluster, 2, answers["printed"])
@@ -525,6 +538,7 @@ def test_the_whole_backup_restores(release, recorded, answers, clocks, node, cha
     wait_ready(cluster, (1,))
     ok(cluster.ssh(1, "restore -", b"".join((recorded / name).read_bytes() for name in chain)))
     wait_service(cluster, 1)
+    rebuild_attributes(cluster, release, recorded)
     if release == "0.8":
         complete_large_values(cluster, answers)
     check_answers(cluster, 1, answers["archives"][chain[-1]])
