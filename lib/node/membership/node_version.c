@@ -151,13 +151,15 @@ bool node_version_row(struct node *n, uint32_t number, struct cluster_version *r
     return true;
 }
 
-/* The tables know a log's level only after its node has joined. */
+/* The tables know a log's level only after its node has joined. A learner's log that its node has given up can stay
+ * among the members for ever, for example after one boot without the disk. */
 static bool all_logs_joined(struct node *n)
 {
     const struct raft_conf *conf = raft_conf_now(n->raft);
     for (uint32_t i = 0; i < conf->count; i++) {
         const struct tables_node *row = tables_node(n->tables, node_number_of(n, conf->members[i].id.node));
-        if (!row || row->log_id[0] != conf->members[i].id.log)
+        const bool is_given_up = conf->members[i].flags == RAFT_LEARNER && node_log_lost(n, conf->members[i].id);
+        if (!row || (row->log_id[0] != conf->members[i].id.log && !is_given_up))
             return false;
     }
     return true;

@@ -79,6 +79,24 @@ static void test_finalize_needs_every_node(void)
     lab_stop();
 }
 
+static void test_one_boot_without_the_disk_does_not_prevent_finalizing(void)
+{
+    create(OLD);
+    roll(NEW);
+    for (int has_disk = 0; has_disk < 2; has_disk++) {
+        lab_power_cut(2);
+        lab.machines[2].has_disk = has_disk;
+        lab_power_on(2, false);
+        CHECK(lab_until_members(7, 20000));
+    }
+    lab_run(3000);
+    CHECK_EQUAL(raft_conf_now(lab.machines[0].n->raft)->count, 4);
+    CHECK_EQUAL(node_finalize(lab.machines[0].n), E_OK);
+    lab_run(1000);
+    check_after_restart(NEW);
+    lab_stop();
+}
+
 static void test_a_newer_disk_is_refused_untouched(void)
 {
     static struct disk before;
@@ -192,6 +210,7 @@ int main(void)
 {
     RUN(test_keys_survive_upgrade_and_rollback);
     RUN(test_finalize_needs_every_node);
+    RUN(test_one_boot_without_the_disk_does_not_prevent_finalizing);
     RUN(test_a_newer_disk_is_refused_untouched);
     RUN(test_an_older_image_does_not_join);
     RUN(test_older_disks_open_after_a_stop);
