@@ -1,5 +1,5 @@
 /* own_pids: checks that parents and children agree on their pids, and prints its pid and its host name.
- * own_pids --child prints those too, and waits to be killed. With -DWITHOUT_FORK it uses only what release 0.1 has. */
+ * own_pids --child prints those too, and waits to be killed. */
 #include <signal.h>
 #include <spawn.h>
 #include <stdio.h>
@@ -59,7 +59,6 @@ int main(int argc, char **argv)
     REQUIRE(!posix_spawn_file_actions_init(&actions) && !posix_spawn_file_actions_adddup2(&actions, ends[1], 1));
     REQUIRE(posix_spawnp(&child, argv[0], &actions, NULL, arguments, environ) == 0);
     check_child("spawned", child, ends[0], 0);
-#ifndef WITHOUT_FORK
     const pid_t parent = getpid();
     fflush(stdout);
     child = fork();
@@ -76,6 +75,5 @@ int main(int argc, char **argv)
         _exit(127);
     }
     check_child("executed", child, ends[0], 0);
-#endif
     return 0;
 }

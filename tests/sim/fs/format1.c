@@ -68,5 +68,7 @@ err_t probe_format2_create(struct store *s)
 
 err_t probe_format2_convert(struct store *s)
 {
-    return world.keeps_format1 ? E_FULL : real_format2_convert(s);
+    if (world.keeps_format1)
+        return E_FULL;
+    return real_format2_convert(s);
 }

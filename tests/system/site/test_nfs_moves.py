@@ -1,7 +1,6 @@
 """Tasks of an account whose home is on NFS: their moves, their checkpoints, and the loss of their node."""
 import array
 import itertools
-import json
 import os
 import shlex
 from pathlib import Path
