@@ -112,7 +112,8 @@ def test_a_plain_script_is_repeated_only_on_the_files_that_it_first_found(shared
     with without(shared, 3):
         shared.until(lambda: shared("squeue -h -t R") == "", "the node is lost")
     shared("touch /data/plain.stop")
-    assert {name: (outcome(shared, job), shared(f"cd /data/{name}; sort older; cat part").split()) for name, job in jobs.items()} == {
+    assert {name: (outcome(shared, job), shared(f"cd /data/{name}; sort older; cat part").split())
+            for name, job in jobs.items()} == {
         "printer": ("COMPLETED", list("034")), "writer": ("COMPLETED", list("011234")),
         "sharer": ("NODE_FAIL", [*"012", "other"]), "stepper": ("COMPLETED", list("0011234")),
         "keyer": ("NODE_FAIL", list("012")), "asker": ("COMPLETED", list("012"))}

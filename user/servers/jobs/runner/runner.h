@@ -338,9 +338,9 @@ err_t watched_begin(struct task *task, handle_t control); /* before its process 
 bool watched_start_afresh(struct task *task, struct spawn_end *end_out);
 /* Adds to its trace. False: the allocation has ended. */
 bool watched_record(struct task *task, uint32_t deeds);
-uint64_t watched_expires_at(const struct task *task);   /* when to record TRACE_LATE. It does not block */
+uint64_t watched_expires_at(const struct task *task); /* when to record TRACE_LATE. It does not block */
 void watched_note_end(struct task *task);             /* while it still has its process */
-void watched_finish(const struct task *task);           /* before its end is reported */
+void watched_finish(const struct task *task);         /* before its end is reported */
 
 /* keeper.c: a thread saves a running movable task when that is due. keeper_stop() blocks. */
 void keeper_start(struct task *task);
