@@ -6,7 +6,8 @@ from limits import HANG_S
 
 def test_the_home_lasts_and_has_a_private_spare(tmp_path):
     with booted("test_admins_home", 2) as cluster:
-        assert ok(cluster.ssh(1, "cat >notes; pwd; echo ~ ~root; stat -c %a .", b"secret\n")).split() == ["/data/home/root"] * 3 + ["700"]
+        said = ok(cluster.ssh(1, "cat >notes; pwd; echo ~ ~root; stat -c %a .", b"secret\n"))
+        assert said.split() == ["/data/home/root"] * 3 + ["700"]
         alice = Visitor(cluster, tmp_path)
         ok(cluster.ssh(1, "access add-key alice --role account", alice.public))
         for path in "/data/home/root", "/tmp/.admin":

@@ -148,7 +148,8 @@ def test_an_account_sees_names_and_homes_and_gains_no_rights(cluster, tmp_path):
         user = ask(FSTAT, ask.open("mine"))["user"]
         assert ask.listing(".")["mine"].split()[2:4] == ["alice", "alice"]
         assert ask("users-groups-by-id@openssh.com", pack(user), pack(0)) == pack(pack("alice"), pack("root"))
-        assert [ask("home-directory", name)[0][0] for name in ("", "alice", "root")] == ["/data/home/alice"] * 2 + ["/data/home/root"]
+        assert [ask("home-directory", name)[0][0] for name in ("", "alice", "root")] == [
+            "/data/home/alice", "/data/home/alice", "/data/home/root"]
         assert ask("expand-path@openssh.com", "~alice/mine")[0][0] == "/data/home/alice/mine"
         assert ask("lsetstat@openssh.com", "/data/admins", MODE, 0o666) == "denied"
 

@@ -280,7 +280,8 @@ def test_rc_runs_before_the_command(cluster, user, tmp_path):
     shell(cluster, "mkdir /tmp/planted; chmod 777 /tmp/planted")
     for attempt in "mkdir ~/.ssh", "ln -s planted ~/.ssh", "mkdir ~/own && mv ~/own ~/.ssh":  # all its people share that home
         assert b"Permission denied" in user(attempt).stderr
-    ok(cluster.ssh(1, "mkdir ~/.ssh /tmp/.ssh; tee /tmp/.ssh/rc >~/.ssh/rc", b'echo "rc $SHOAL_ROLE $(cat)."; echo noise >&2; export KEPT=1; exit 9\n'))
+    ok(cluster.ssh(1, "mkdir ~/.ssh /tmp/.ssh; tee /tmp/.ssh/rc >~/.ssh/rc",
+                   b'echo "rc $SHOAL_ROLE $(cat)."; echo noise >&2; export KEPT=1; exit 9\n'))
     try:
         done = cluster.ssh(1, "cat; echo $KEPT; exit 3", b"input")
         assert (done.returncode, done.stdout, done.stderr) == (3, b"rc admin .\ninput\n", b"noise\n")

@@ -30,7 +30,8 @@ def cluster(tmp_path_factory):
     images = {"box": {"Env": ["COLOUR=red"], "WorkingDir": "/var", "Cmd": ["sleep", "9999"]},
               "app": {"Cmd": ["sh", "-c", TRAPS], "StopSignal": "SIGINT", "Healthcheck": check, "Volumes": {"/var/lib/db": {}}}}
     images["tool"] = {"Entrypoint": ["sleep"], "Cmd": ["9999"], "Healthcheck": check}
-    images["store"] = {"Cmd": ["sh", "-c", "echo row >>/var/lib/db/t; echo $(ls /var/lib/db) $(wc -l </var/lib/db/t); sleep $PAUSE"],
+    add_row = "echo row >>/var/lib/db/t; echo $(ls /var/lib/db) $(wc -l </var/lib/db/t); sleep $PAUSE"
+    images["store"] = {"Cmd": ["sh", "-c", add_row],
                        "Env": ["PAUSE=0"], "Volumes": {"/var/lib/db": {}, "/var/lib/db/inner": {}, "/var/run": {}}}
     with booted("test_containers", 2) as running:
         for name, settings in images.items():

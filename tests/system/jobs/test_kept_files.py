@@ -44,12 +44,14 @@ def files(alice, path):
 
 
 def test_new_files_and_changed_inputs_are_kept(alice):
-    script = ("echo 42 >answer; echo more >>edited; mkdir -p sub/empty __pycache__; touch __pycache__/m.pyc; ln -s ../answer sub/link; "
-              "mkfifo pipe; echo s >secret; chmod 0 secret; echo end | dd of=sparse bs=1M seek=8; touch -d @86400 answer")
+    script = ("echo 42 >answer; echo more >>edited; mkdir -p sub/empty __pycache__; touch __pycache__/m.pyc; "
+              "ln -s ../answer sub/link; mkfifo pipe; echo s >secret; chmod 0 secret; "
+              "echo end | dd of=sparse bs=1M seek=8; touch -d @86400 answer")
     alice(f"echo in | tee edited read; run --job --wait --name new --file edited --file read '{script}'")
     kept = folder(alice, "new")
     assert files(alice, kept) == ["./answer", "./edited", "./secret", "./sparse", "./sub/link"]
-    assert alice(f"cd {kept}; cat sub/link edited; tail -c 4 sparse; ls sub").split() == ["42", "in", "more", "end", "empty", "link"]
+    assert alice(f"cd {kept}; cat sub/link edited; tail -c 4 sparse; ls sub").split() == [
+        "42", "in", "more", "end", "empty", "link"]
     assert alice(f"cd {kept}; stat -c '%U %Y' answer; stat -c %a secret ..").split() == ["alice", "86400", "0", "700"]
     assert int(alice(f"du -k {kept}/sparse").split()[0]) < 1024 and f"are in {kept}\n" in alice("job logs new")
 
@@ -63,14 +65,16 @@ def test_a_task_without_results_leaves_no_folder(alice, options, script):
 
 def test_only_the_attempt_that_succeeds_has_the_plain_name(alice):
     alice("run --job --wait --name twice --indices 4,7 --restart on-failure 'ls; echo $SHOAL_ATTEMPT >n; [ $SHOAL_ATTEMPT = 2 ]'")
-    assert alice(f"cd {folder(alice, 'twice')}; grep . */n | sort").split() == ["4.attempt-1/n:1", "4/n:2", "7.attempt-1/n:1", "7/n:2"]
+    assert alice(f"cd {folder(alice, 'twice')}; grep . */n | sort").split() == [
+        "4.attempt-1/n:1", "4/n:2", "7.attempt-1/n:1", "7/n:2"]
 
 
 @pytest.mark.parametrize("options, kept", [
     ("--image app", ["./+volumes/var/out/v", "./old", "./sub/new"]), ("--image bare", ["./old", "./sub/new"]),
     ("--image top", ["./old", "./sub/new", "./var/out/v"]), ("--image bare --directory /srv", ["./old", "./sub/new"])])
 def test_what_a_task_writes_in_its_image_is_kept(alice, options, kept):
-    alice(f"run --job --wait --name layer {options} sh -ec 'mkdir -p sub /var/out; echo 1 >sub/new; echo 2 >>old; echo 3 >/var/out/v'")
+    script = "mkdir -p sub /var/out; echo 1 >sub/new; echo 2 >>old; echo 3 >/var/out/v"
+    alice(f"run --job --wait --name layer {options} sh -ec '{script}'")
     assert files(alice, folder(alice, "layer")) == kept and alice(f"cat {folder(alice, 'layer')}/sub/new") == "1\n"
 
 

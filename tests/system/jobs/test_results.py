@@ -362,7 +362,8 @@ def test_later_jobs_do_not_push_out_results(sh):
 def test_the_history_expires_while_an_upload_stalls(logs):
     """A new scheduler looks for expired jobs at once. The stored ages say that 31 days have passed since a date."""
     with booted(logs) as sh:
-        sh("run --job --wait --name result echo 42; run --job --wait --name old true; run --job --name loop --restart always 'test -e /data/stay && sleep 9999'")
+        sh("run --job --wait --name result echo 42; run --job --wait --name old true")
+        sh("run --job --name loop --restart always 'test -e /data/stay && sleep 9999'")
         sh.until(lambda: len(sh.json("job attempts loop")) >= 3, "the service has restarted")
         later = int(sh("date +%s")) + 31 * 86400
         sh(f"touch /data/stay; date -s @{later}")

@@ -31,7 +31,8 @@ def move_on(sh, name, flags=""):
 def finish(sh, name):
     """Returns the output, without the notes of an undo and of kept files."""
     sh(f"touch /data/{name}.stop; job wait {name} > /dev/null || ! job logs {name}")
-    return re.sub(r"(?m)^job: (its changes to /data .* taken back|the files that this task has left).*\n", "", sh(f"job logs {name}"))
+    notes = r"(?m)^job: (its changes to /data .* taken back|the files that this task has left).*\n"
+    return re.sub(notes, "", sh(f"job logs {name}"))
 
 
 def row(sh, name, node=1):

@@ -70,7 +70,9 @@ static bool data_works(bool waits)
 
 const char *admin_home_choose(bool waits, char notice_out[ADMIN_HOME_NOTICE_BYTES])
 {
-    const int error = data_works(waits) ? admin_home_make() : EIO;
+    int error = EIO;
+    if (data_works(waits))
+        error = admin_home_make();
     notice_out[0] = 0;
     if (!error)
         return ADMIN_HOME;
