@@ -62,9 +62,11 @@ void operator_place_old_job(struct machine *leader)
             if (job->tasks[i].state != TABLES_JOB_WAITING)
                 continue;
             const uint32_t number = (uint32_t)rng_between(1, w.p.nodes);
-            const struct tables_op place = {
-                .kind = TABLES_JOB_PLACE,
-                .job_place = {.job = job->id, .instance = i, .node = node_number_at(number), .boot_id = {model.nodes[number].boot, number}}};
+            const struct tables_op place = {.kind = TABLES_JOB_PLACE,
+                                            .job_place = {.job = job->id,
+                                                          .instance = i,
+                                                          .node = node_number_at(number),
+                                                          .boot_id = {model.nodes[number].boot, number}}};
             node_propose_once(leader->node, &place);
         }
     }

@@ -5,8 +5,6 @@ import itertools
 import pathlib
 import sys
 
-import pytest
-
 TOP = pathlib.Path(__file__).resolve().parents[2]
 sys.path[:0] = [str(TOP / "tools"), str(TOP / "tests/system/support")]
 

@@ -7,8 +7,6 @@ import subprocess
 import sys
 import threading
 
-import pytest
-
 TOP = pathlib.Path(__file__).resolve().parents[2]
 sys.path[:0] = [str(TOP / "tools"), str(TOP / "tests/system/support")]
 

@@ -3,8 +3,6 @@ import pathlib
 import re
 import sys
 
-import pytest
-
 TOP = pathlib.Path(__file__).resolve().parents[2]
 sys.path[:0] = [str(TOP / "tools"), str(TOP / "tests/system/support")]
 

@@ -1,6 +1,5 @@
 """Jobs and foreground programs on three default nodes. The tests share one cluster."""
 import collections
-import json
 import pathlib
 import re
 import subprocess

@@ -385,8 +385,8 @@ def test_an_mpi_job_without_a_secret_has_agents(stopped):
 @pytest.mark.parametrize("release", ["0.2", "0.7"], indirect=True)
 def test_a_dead_member_is_removed_before_the_upgrade_is_finalized(stopped, answers):
     stopped.kill(3)
-    stopped.wait_until(lambda: "node 3 " in stopped.exec(1, "upgrade status | grep '^ *3 .*not ready' && upgrade finalize", HANG_S).text,
-                       "the dead member is named", HANG_S)
+    refuse = "upgrade status | grep '^ *3 .*not ready' && upgrade finalize"
+    stopped.wait_until(lambda: "node 3 " in stopped.exec(1, refuse, HANG_S).text, "the dead member is named", HANG_S)
     assert "upgrade finalize" in shell(stopped, "! nodes remove 2")
     stopped.wait_until(lambda: stopped.exec(1, "nodes remove 3", HANG_S).status == 0, "it is removed", HANG_S)
     finalize(stopped)
@@ -399,7 +399,8 @@ def test_a_lost_majority_is_recovered_before_the_upgrade_is_finalized(stopped, a
     for node in 2, 3:
         stopped.kill(node)
     recover = f"raft recover --yes-lose-data {stopped.status()['name']}"
-    said = stopped.wait_until(lambda: (result := stopped.exec(1, recover, HANG_S)).status == 0 and result.text, "recovery", HANG_S)
+    said = stopped.wait_until(lambda: (result := stopped.exec(1, recover, HANG_S)).status == 0 and result.text,
+                              "recovery", HANG_S)
     assert "upgrade finalize" in said
     wait_reason(stopped, 1, "not_finalized")
     for node in 2, 3:
