@@ -15,7 +15,7 @@ from io_programs import SLEEP_SOURCE  # noqa: E402
 from job_cluster import NODES  # noqa: E402
 from limits import HANG_S  # noqa: E402
 from members import Run  # noqa: E402
-from mixed_cluster import released  # noqa: E402
+from mixed_cluster import half_upgraded, released  # noqa: E402
 from mpi_images import image_of  # noqa: E402
 
 PROGRAMS = {"solver": [TOP / "tests/system/members-mpi/solver.c"], "idle.so": ["-shared", "-fPIC", SLEEP_SOURCE]}
@@ -76,3 +76,19 @@ def test_an_mpi_job_and_shared_writes_outlast_the_upgrade_of_another_node(tmp_pa
                 run.await_steps()
             assert sorted(run.nodes()) == others
             run.finish_like_an_undisturbed_run()
+
+
+def test_only_a_job_without_the_permission_nodes_needs_nodes_of_one_release():
+    task = "ask() { echo cmd=$* >&$PMI_FD; read -r answer <&$PMI_FD; }; ask init pmi_version=1; ask barrier_in; ask finalize"
+    narrow = "allow status read write locks sessions jobs --"
+
+    def run(prefix, left_out):
+        sh(f"{prefix} run --job --name ranks --mpi -n 2 --per-node 1 --cpu 0.1 --require 'node!={left_out}' sh -c '{task}'")
+        return sh("job wait ranks >/dev/null; echo status $?; job logs ranks")
+
+    with half_upgraded() as sh:  # only node 2 is new
+        assert "status 0" in run(narrow, 2)
+        for left_out in 1, 3:
+            assert "status 0" in run("", left_out)
+            said = run(narrow, left_out)
+            assert "status 0" not in said and "runs release 0.8 and gives this job no agent" in said, said
