@@ -114,6 +114,10 @@ void scenario_accepted_writes(void)
         OK(opener_write(&buffered, FILE_OFFSET_OWN, record, NO_ORIGIN));
     filled += write_until_full(&filler, piece);
     const uint64_t late = write_until_full(&idle, record);
+    const uint64_t began_at = host_now();
+    for (uint32_t i = 0; i < 1000; i++) /* as a program does that ignores its errors */
+        (void)opener_write(&idle, FILE_OFFSET_OWN, record, NO_ORIGIN);
+    EXPECT(idle.refuses_until > began_at && idle.misfits < 20);
     OK(opener_sync(&buffered));
     close_with_bytes(&filler, "filler", filled);
     close_with_bytes(&buffered, "buffered", kept);

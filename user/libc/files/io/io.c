@@ -324,7 +324,7 @@ static err_t write_all(struct open_file *file, uint64_t offset, const char *from
     file->write_error = E_OK;
     if (err && err != E_ACCESS && err != E_INTERRUPTED && file_kind(file) == FILE_REGULAR)
         file->write_error = write_error_returned(err);
-    err_t not_durable = *done ? file_modified(file) : E_OK;
+    err_t not_durable = *done || err == E_FULL ? file_modified(file) : E_OK; /* the close then reports it again */
     if (not_durable)
         *done = 0;
     return not_durable ? not_durable : err;

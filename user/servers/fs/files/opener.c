@@ -11,6 +11,8 @@
 #include "quorum/lease.h"
 #include "store/chunks.h"
 
+#define MISFITS_MAX 8u /* after which writes fail at once for a second */
+
 #define CHANGE_TIME_STEP NS_PER_S /* a change that sets nothing new moves the change time only by this much or more */
 
 enum whence { FROM_START, FROM_POSITION, FROM_END };
@@ -450,6 +452,18 @@ static uint64_t space_for_write(const struct opener *o, uint64_t offset, size_t 
     return bytes + CHUNK_BYTES;
 }
 
+/* A program that ignores its errors would otherwise wait for a commit in each write. */
+static void note_fit(struct opener *o, err_t err)
+{
+    if (err != E_FULL) {
+        o->misfits = 0;
+        return;
+    }
+    o->owed.to_sync = err; /* for a program that checks only its close */
+    if (++o->misfits >= MISFITS_MAX)
+        o->refuses_until = host_now() + NS_PER_S;
+}
+
 /* The caller holds the mutex. Ends the permit. Without `has_space`, the write gets a commit of its own, so that its
  * failure costs no other. */
 static err_t write_with_permit(struct opener *o, uint64_t offset, struct slice data, struct origin origin,
@@ -474,8 +488,7 @@ static err_t write_with_permit(struct opener *o, uint64_t offset, struct slice d
         write_place_set(&o->last_append, o->last_write);
     if (err == TERM_ENDED)
         return err;
-    if (err == E_FULL) /* for a program that checks only its close */
-        o->owed.to_sync = err;
+    note_fit(o, err);
     if (err)
         (void)take_owed(o, &o->owed.to_write);
     else if (own)
@@ -487,6 +500,10 @@ static err_t write_with_permit(struct opener *o, uint64_t offset, struct slice d
 static err_t write_in_order(struct opener *o, uint64_t offset, struct slice data, struct origin origin)
 {
     const bool has_space = buffering_admit(o->file->fs, space_for_write(o, offset, data.bytes));
+    if (!has_space && host_now() < o->refuses_until) {
+        o->owed.to_sync = E_FULL;
+        return E_FULL;
+    }
     for (;;) {
         struct permit permit;
         const uint64_t at = offset_of(o, offset);

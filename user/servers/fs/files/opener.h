@@ -25,6 +25,8 @@ struct opener {
     } owed;                         /* the errors of failed commits that it has yet to report */
     struct write_place last_write;  /* until its loss is in `owed` */
     struct write_place last_append; /* while `position` is only a guess at its end */
+    uint32_t misfits;               /* writes in a row whose own commit found no space */
+    uint64_t refuses_until;         /* after many of them */
     uint32_t user;                  /* who opened it */
     uint64_t undone_token;          /* for the struct writer of each change */
     uint32_t retirements;           /* of the file when it was opened */
