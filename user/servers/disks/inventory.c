@@ -238,7 +238,9 @@ err_t inventory_revoke(struct disk *disk)
 {
     handle_t driver;
     TRY(await_driver(disk->driver, &driver));
-    const err_t err = is_current(&disk->volume) ? revoke_ranges(driver, disk) : E_GONE;
+    err_t err = E_GONE;
+    if (is_current(&disk->volume))
+        err = revoke_ranges(driver, disk);
     os_handle_close(driver);
     TRY(err);
     (void)medium_flush(&disk->volume.medium); /* a disk whose cache fails must still lose its keys */
