@@ -17,8 +17,8 @@ static uint8_t stacks[GUEST_THREADS][GUEST_STACK_BYTES] __attribute__((aligned(4
 __asm__(".section .text.start, \"ax\", @progbits\n"
         ".globl _start\n"
         "_start:\n"
+        "    andq $-16, %rsp\n" /* in the other order, the loader would take this for a program of release 0.6 */
         "    xorl %ebp, %ebp\n"
-        "    andq $-16, %rsp\n"
         "    call guest_start\n"
         "    ud2\n"
         ".previous\n");
