@@ -43,7 +43,7 @@ def test_the_releases_refuse_each_other_and_say_what_to_do():
             boot(3)
             await_text(3, "status", "earlier_release")
             sh.until(lambda: cluster.exec(1, "echo beside > /data/beside && put beside yes", HANG_S).status == 0, "it goes on")
-            assert not cluster.has_quorum(3)
+            assert not cluster.has_quorum(3)[0]
 
             boot(2)
             await_text(2, "status", "not_finalized")
