@@ -26,7 +26,12 @@ void repeat_place(const struct sched *s, struct sched_task *task)
 
 uint8_t repeat_flags(const struct sched_task *task)
 {
-    return (task->trace & TRACE_WATCHED ? TASK_WATCHED : 0) | (task->trace & TRACE_OWES_UNDO ? TASK_OWES_UNDO : 0);
+    uint8_t flags = 0;
+    if (task->trace & TRACE_WATCHED)
+        flags |= TASK_WATCHED;
+    if (task->trace & TRACE_OWES_UNDO)
+        flags |= TASK_OWES_UNDO;
+    return flags;
 }
 
 void repeat_note(struct sched *s, struct sched_task *task, uint32_t deeds)

@@ -4,6 +4,7 @@
 #include "command.h"
 
 #include <abi/roles.h>
+#include <base/assert.h>
 #include <base/try.h>
 #include <dirent.h>
 #include <fcntl.h>
@@ -39,6 +40,7 @@ static void fail_to_read(struct copy *c)
 static int make_parent(char *path) // NOLINT(misc-no-recursion): once for each name of the path
 {
     char *slash = strrchr(path, '/');
+    ASSERT(slash); /* every target is an absolute path */
     *slash = 0;
     int error = mkdir(path, 0755) == 0 || errno == EEXIST ? 0 : errno;
     if (error == ENOENT && strrchr(path, '/') != path && !make_parent(path))
@@ -181,6 +183,7 @@ void copy_entry(struct copy *c)
 
 static bool append(char path[COPY_PATH_BYTES], size_t length, const char *name)
 {
+    ASSERT(length < COPY_PATH_BYTES);
     return (size_t)snprintf(path + length, COPY_PATH_BYTES - length, "/%s", name) < COPY_PATH_BYTES - length;
 }
 

@@ -56,7 +56,10 @@ static void choose_folder(const struct volume *v, char path[VOLUME_PATH_BYTES])
     const int error = folder_make(FOLDER_OF_VOLUMES, path);
     if (error)
         refuse(path, folder_error(error));
-    add_name(path, v->job ? "job" : "image", v->job ? v->job : v->image);
+    if (v->job)
+        add_name(path, "job", v->job);
+    else
+        add_name(path, "image", v->image);
 }
 
 void volume_attach(const char *folder)
